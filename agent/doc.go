@@ -91,8 +91,10 @@
 //	agent/peer                       the status that agents read from each other
 //	agent/control                    the socket for the commands of operators
 //	agent/fleetlock                  the FleetLock protocol, for Zincati and other clients
+//	agent/internal/problem           one declaration for each situation and warning: its words, step and explanation
+//	agent/internal/say               a sentence as data: merges, shortens and prints it
 //	agent/page                       the status page
-//	agent/explain                    the text of each reason, warning and alert
+//	agent/explain                    the text of each reason and alert, and the list of all explanations
 //	agent/doctor                     the checks of quorumd doctor
 //	agent/monitoring                 alerts for Prometheus, and a dashboard
 //

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -185,26 +186,16 @@ func (f Facts) addMemberFindings(add func(word string, failed bool, format strin
 // observed for longer.
 func (f Facts) warnings() []model.Warning {
 	writes := slices.DeleteFunc(slices.Clone(f.AgentWarnings), func(w model.Warning) bool {
-		return !w.AboutWrite() && !slices.Contains(lastingWarnings, w.Name) && !slices.Contains(uploadWarnings, w.Name)
+		return !problem.Warning(w.Name).Traits.Has(problem.Lasting | problem.Uploads)
 	})
 	own := slices.DeleteFunc(slices.Concat(f.Decision.Warnings, f.Decision.QuietWarnings), func(w model.Warning) bool {
-		if f.AgentResponds && slices.Contains(uploadWarnings, w.Name) {
+		if f.AgentResponds && problem.Warning(w.Name).Traits.Has(problem.Uploads) {
 			return true
 		}
 		return slices.ContainsFunc(writes, func(other model.Warning) bool { return other.Name == w.Name })
 	})
 	return append(own, writes...)
 }
-
-// uploadWarnings depend on the uploads of this node's agent, which the examination does not see. It would take the old
-// report of an agent that no longer uploads for the newest one.
-var uploadWarnings = []string{model.WarnLogLate, model.WarnBackupLate, model.WarnBackupsLost}
-
-// lastingWarnings appear only after a fault has lasted for longer than an examination takes. That includes
-// backups that have no room, because only the running agent tries to make some.
-var lastingWarnings = []string{model.WarnLowDiskSpace, model.WarnEtcdFailing, model.WarnPeerURLWrong, string(model.VotersDisconnected), model.WarnStateLost,
-	model.WarnCPUStarved, model.WarnClockWrong, model.WarnDiskFailing, model.WarnDiskSlow, model.WarnLeaderFlapping, model.WarnMemberLagging, model.WarnNetworkSlow,
-	model.WarnNoNewConnections, model.WarnOpenFiles, model.WarnOutOfMemory, model.WarnPacketLoss, model.WarnPortBlocked, model.WarnRepeatedCrashes, model.WarnUserMissing}
 
 // crowdedZone returns the availability zone that has so many members that the cluster loses its
 // quorum if this zone fails. It returns "" if there is no such zone, or if the cluster has fewer
@@ -253,16 +244,6 @@ var keepOutReasons = []model.Reason{
 	model.PeerURLInUse, model.WrongEtcd, model.EtcdTooOld, model.EtcdTooNew, model.WeightedCapacity, model.ClusterUnconfirmed,
 }
 
-// fatalWarnings are the warnings that count as failures, because they keep nodes out of the
-// cluster, or because data can be lost.
-var fatalWarnings = []string{
-	string(model.ListUnavailable), string(model.ListDiffers), string(model.ClusterReplaced), string(model.GroupUnavailable),
-	model.WarnNoTerminateHook, model.WarnShortHook, model.WarnTagConflict, model.WarnDetached,
-	model.WarnCorruptAlarm, model.WarnCertificateInvalid, model.WarnLowDiskSpace, model.WarnBackupFailing,
-	model.WarnBackupLate, model.WarnEtcdFailing, model.WarnEtcdImageFailing, model.WarnCertificateRejected, string(model.DataDiffers),
-	model.WarnDowngradeEnabled, model.WarnLogLate,
-}
-
 // isFailure reports whether a warning counts as a failure. A certificate that expires soon is only
 // a warning until it has expired.
 func (f Facts) isFailure(w model.Warning) bool {
@@ -271,5 +252,5 @@ func (f Facts) isFailure(w model.Warning) bool {
 			return c.NotAfter.Before(f.Now) && c.File == w.File
 		})
 	}
-	return slices.Contains(fatalWarnings, w.Name)
+	return problem.Warning(w.Name).Traits.Has(problem.Fails)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/test/kit/reference"
 )
 
@@ -22,6 +23,7 @@ import (
 //
 //   - the values of model's constants of type Reason
 //   - the values of the constants in model and doctor whose names begin with Warn
+//   - the names of the declared warnings
 //   - the names of the alerts for Prometheus
 func words(t *testing.T) []string {
 	t.Helper()
@@ -55,6 +57,11 @@ func words(t *testing.T) []string {
 			}
 			return true
 		})
+	}
+	for _, p := range problem.All() {
+		if p.Traits.Has(problem.Warns) {
+			out = append(out, p.Name)
+		}
 	}
 	rules, err := os.ReadFile("../monitoring/alerts.yaml")
 	if err != nil {

@@ -1,27 +1,29 @@
 package explain
 
 import (
-	"regexp"
+	"cmp"
 	"slices"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/internal/problem"
 )
 
-// ownersStep matches a step that needs etcd's unit, or that lets the agents change the members.
-var ownersStep = regexp.MustCompile(`etcd-member|etcd's unit|quorumd (restart|rejoin|restore|remove|recover|bootstrap|force-election)`)
+// leftToOwner are the reasons and alerts with a step that needs etcd's unit, or that lets the agents change the members.
+var leftToOwner = strings.Fields(`MemberUnclear AgentsUnreachable TagConflict ClonedDisk UnexpectedEtcd WrongEtcd DataDirUnavailable ClusterMissing
+	WitnessUnavailable StoreConflict OtherCluster SecondGroup PeerURLInUse MemberUnhealthy VotersUnhealthy Electing NoLeader QuorumLost Recovering
+	NoSpaceAlarm ForceElectionDisabled ForceElectionCooldown RestartingEtcd AttemptsExhausted DataDiffers Rejoining CorruptAlarm ChangeFailed
+	ChangeUnsafe ClusterUnconfirmed ClusterReplaced UnlistedVoter EtcdRestartsExhausted QuorumdDown
+	DataRepaired OutOfMemory CPUStarved OpenFiles PeerProxy EtcdFailing GatewayOpen`)
 
-// WithOwner returns the entries for a node whose etcd has an owner. It replaces the whole advice that has such
-// a step, because the other steps can depend on it.
+// WithOwner returns the entries for a node whose etcd has an owner.
 func WithOwner(entries []Entry) []Entry {
 	entries = slices.Clone(entries)
 	for i, e := range entries {
-		if e.Name == "CertificateExpiring" {
-			entries[i].Do = "With kubeadm, run `kubeadm certs renew all`, and restart the static pods (docs/kubernetes.md, Restart etcd, or renew its certificates). Otherwise: " + e.Do
+		if slices.Contains(leftToOwner, e.Name) {
+			e.Do = "Run `quorumd status`, which names the next step. Another program owns etcd on this node, so use it to restart etcd, " +
+				"to replace a member, or to restore a backup: `quorumd explain EtcdHasOwner` has the steps."
 		}
-		if e.Name != hasOwner && ownersStep.MatchString(e.Do) {
-			entries[i].Do = "Run `quorumd status`, which names the next step. Another program owns etcd on this node, so use it to restart etcd, " +
-				"to replace a member, or to restore a backup: `quorumd explain " + hasOwner + "` has the steps."
-		}
+		entries[i].Do = cmp.Or(string(problem.Warning(e.Name).Do.Owner), e.Do)
 	}
 	return entries
 }
-
-const hasOwner = "EtcdHasOwner"

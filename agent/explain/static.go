@@ -1,6 +1,10 @@
 package explain
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/quorumd/quorumd/agent/internal/problem"
+)
 
 // Static returns all descriptions for a node on the platform static, by topic. A word without a text for that
 // platform has its general text.
@@ -14,15 +18,15 @@ func Static() []Entry {
 
 // OnStatic returns the entry with its texts for the platform static.
 func (e Entry) OnStatic() Entry {
-	t := staticTexts[e.Name]
-	e.Meaning, e.Do = cmp.Or(t.meaning, e.Meaning), cmp.Or(t.do, e.Do)
+	t, p := staticTexts[e.Name], problem.Warning(e.Name)
+	e.Meaning, e.Do = cmp.Or(t.meaning, string(p.Means.Static), e.Meaning), cmp.Or(t.do, string(p.Do.Static), e.Do)
 	return e
 }
 
 // StaticMessageID is like [MessageID], for a node on the platform static. One catalog serves both
 // platforms, so a description that differs needs its own id.
 func StaticMessageID(word string) string {
-	if _, differs := staticTexts[word]; differs {
+	if e := (Entry{Name: word}); e.OnStatic() != e {
 		return MessageID("static " + word)
 	}
 	return MessageID(word)
@@ -108,17 +112,8 @@ var staticTexts = map[string]struct{ meaning, do string }{
 	"AwaitHealthy": {do: "If this reason stays, run `quorumd status --verbose`, which shows the problem, for example a unit that is not active. " +
 		"If the node never returns, run `quorumd lock release` with its name on another node."},
 	"WrongGroup": {meaning: "A FleetLock client has sent another value than this worker's `reboot.group`."},
-	"UnitConflict": {do: "Do what `quorumd status` or `quorumd doctor` shows, on each node. Mask locksmithd, because `systemctl disable` does not stop it at the next boot. " +
-		"If the unit runs this node's etcd, set `etcd.unit`, and do not stop the unit."},
-	"VoterCountMismatch": {"The number of voters has differed from the number of nodes on the list for over 15 minutes.",
-		"Run `quorumd status` on the nodes that do not vote, or correct the list on all nodes."},
-	"CertificateRenewal": {do: "Run `quorumd status`, which shows the error. Check that the file in `certificates.ca` is the same as on the other nodes, and that the clock of the machine is right."},
-	"BackupFailing":      {do: "Run `quorumd doctor`, which shows the store's error. Correct the store or the agent's credentials. Then run `quorumd backup now`."},
-	"PruneFailing":       {do: "Run `quorumd doctor`, which shows the store's error. Allow the agents to delete files in the store. They retry after `backup.every`."},
 	"PortClosed": {"Another node does not respond on a port that the members need. A refused connection counts as a response, so a stopped etcd does not cause this finding.",
 		"In each firewall, allow etcd's client and peer port and the agents' port between the members (by default 2379, 2380 and 2382). Check that the other machine runs."},
-	"DiskSlow":            {do: "Use an SSD. If other programs write to the same disk, move them. If you can live with the disk, add `DiskSlow` to `accepted_warnings` (docs/runbook.md, A disk is slow)."},
-	"ClockWrong":          {meaning: "A node's clock differs by more than 2 seconds from those of the other nodes, or its certificate is not valid yet. A wrong clock breaks certificates, reboot windows and `quorumd restore --time`."},
 	"ProductionChecklist": {"This cluster lacks something that a cluster in production should have. The finding never changes the exit code.", "Make the change that `quorumd doctor` names, on all nodes."},
 	"EtcdAtRisk":          {do: "Run `quorumd status`. It names the voter that is missing or not healthy. Do not reboot another node."},
 	"QuorumdDown": {"An agent has not responded for five minutes. etcd keeps running, but that node does not reboot for updates, and takes no part in a forced election.",

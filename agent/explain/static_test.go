@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/test/kit/awswords"
 )
 
@@ -11,9 +12,14 @@ import (
 // part that it shares with AWS.
 func TestStaticTextsHaveNoWordAboutAWS(t *testing.T) {
 	for name := range staticTexts {
-		e, found := Find(name)
-		if !found {
+		if _, found := Find(name); !found {
 			t.Errorf("static.go has the unknown name %s", name)
+		}
+	}
+	for _, e := range All() {
+		name := e.Name
+		if e.OnStatic() == e {
+			continue
 		}
 		text := e.OnStatic().Meaning + " " + e.OnStatic().Do
 		if word := awswords.AboutAWS(text); word != "" || strings.Contains(text, "quorumd recover") {
@@ -29,7 +35,9 @@ func TestStaticDeniesNoWord(t *testing.T) {
 		t.Fatalf("the platform static has %d descriptions, want %d", len(static), len(all))
 	}
 	for i, e := range all {
-		if _, differs := staticTexts[e.Name]; !differs && static[i] != e {
+		_, listed := staticTexts[e.Name]
+		declared := problem.Warning(e.Name)
+		if differs := listed || declared.Means.Static+declared.Do.Static != ""; !differs && static[i] != e {
 			t.Errorf("got %+v, want %+v", static[i], e)
 		}
 	}

@@ -3,19 +3,28 @@ package explain
 import (
 	"slices"
 	"strings"
+
+	"github.com/quorumd/quorumd/agent/internal/problem"
 )
 
-// alsoWarnings are the warnings whose description is in another table than [Warnings], because they are
-// also reasons, or exist only on one platform.
-var alsoWarnings = []string{
-	"ChangeFailed", "ClusterReplaced", "CorruptAlarm", "DataDiffers", "DowngradeEnabled", "GroupUnavailable", "ListDiffers", "ListUnavailable", "LowDiskSpace", "MemberUnstable",
-	"NoLeader", "NoSpaceAlarm", "RebootDidNotHelp", "TagConflict", "UnlistedVoter", "VotersDisconnected",
-}
+// entries has all descriptions, sorted by topic.
+var entries = func() []Entry {
+	var warnings []Entry
+	for _, p := range problem.All() {
+		if p.Means.AWS != "" {
+			warnings = append(warnings, Entry{p.Name, Warnings, string(p.Means.AWS), string(p.Do.AWS)})
+		}
+	}
+	slices.SortFunc(warnings, func(a, b Entry) int { return strings.Compare(a.Name, b.Name) })
+	at := slices.IndexFunc(table, func(e Entry) bool { return e.Topic == Doctor })
+	return slices.Concat(table[:at], warnings, table[at:])
+}()
 
-// WarningNames returns the names of all warnings that an agent can report.
+// WarningNames returns the names of all warnings that an agent can report. Some of them are also reasons, and
+// have another topic than [Warnings].
 func WarningNames() (names []string) {
 	for _, e := range entries {
-		if e.Topic == Warnings || slices.Contains(alsoWarnings, e.Name) {
+		if problem.Warning(e.Name).Traits.Has(problem.Warns) {
 			names = append(names, e.Name)
 		}
 	}

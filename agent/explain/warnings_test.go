@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"testing"
+
+	"github.com/quorumd/quorumd/agent/internal/problem"
 )
 
 // TestWarningNames checks that an operator can accept each warning that package model declares.
@@ -22,16 +24,16 @@ func TestWarningNames(t *testing.T) {
 		}
 		for _, m := range constant.FindAllStringSubmatch(string(text), -1) {
 			if checked++; !slices.Contains(WarningNames(), m[1]) {
-				t.Errorf("WarningNames lacks %s: give its entry the topic Warnings, or add it to alsoWarnings", m[1])
+				t.Errorf("WarningNames lacks %s: declare it in package problem", m[1])
 			}
 		}
 	}
 	if checked < 40 {
 		t.Errorf("found %d warnings in package model, want at least 40", checked)
 	}
-	for _, name := range alsoWarnings {
-		if _, ok := Find(name); !ok {
-			t.Errorf("alsoWarnings has the unknown name %s", name)
+	for _, p := range problem.All() {
+		if _, ok := Find(p.Reason); !ok && p.Reason != "" {
+			t.Errorf("the problem %s has the reason %s, which has no explanation", p.Name, p.Reason)
 		}
 	}
 }

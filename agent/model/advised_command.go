@@ -3,6 +3,7 @@ package model
 import (
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/shell"
 )
 
@@ -98,6 +99,9 @@ func (k CommandKind) With(args ...string) Command {
 type Command struct{ line string }
 
 func (c Command) String() string { return c.line }
+
+// Value returns the command as the value of a step.
+func (c Command) Value() say.Text { return say.Command(c.line) }
 
 // Explain returns the command that describes a reason or a warning.
 func Explain[S ~string](name S) Command { return CmdExplain.With(string(name)) }

@@ -1,8 +1,12 @@
 package model
 
 import (
-	"strings"
+	"slices"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/shell"
 )
 
 // StepKind says who must act next.
@@ -10,14 +14,14 @@ type StepKind int
 
 const (
 	// StepNothing means that there is no problem.
-	StepNothing StepKind = iota
+	StepNothing = StepKind(problem.Nothing)
 	// StepWait means that the agents or the platform end the problem alone.
-	StepWait
+	StepWait = StepKind(problem.Wait)
 	// StepRun means that a command is the next step, and that it needs no judgement.
-	StepRun
+	StepRun = StepKind(problem.Run)
 	// StepDecide means that a person must find a cause, repair something, or choose. The command shows
 	// more, or carries out one of the choices.
-	StepDecide
+	StepDecide = StepKind(problem.Decide)
 )
 
 var stepWords = [...]string{"nothing", "wait", "run", "decide"}
@@ -34,8 +38,8 @@ func ParseStepKind(word string) StepKind {
 	return StepDecide
 }
 
-// NextStep is the advice for an operator. The zero value advises nothing. Make other values with [Wait],
-// [Run] and [Decide].
+// NextStep is the advice for an operator. The zero value advises nothing. The agent makes other values with
+// [Config.Advise], and the command line with [Wait], [Run] and [Decide].
 type NextStep struct {
 	Kind StepKind
 	// Do says in words what to do, or what the agents do. Command is a line for a shell, or empty.
@@ -45,6 +49,15 @@ type NextStep struct {
 	Node InstanceID
 	// Until is when a wait ends. After that time, the advice is another one.
 	Until time.Time
+	// Words is Do as data. It is empty for a step from an earlier release.
+	Words say.Text
+}
+
+// Advise returns a declared step for this platform, with its values.
+func (c Config) Advise(s *problem.Step, values ...say.Text) NextStep {
+	s = s.On(c.Platform.Words)
+	words, unit := s.Do.With(values...), say.Unit(shell.Quote(c.EtcdUnitName()))
+	return NextStep{Kind: StepKind(s.Kind), Do: words.String(), Words: words, Command: s.Command.With(append(slices.Clip(values), unit)...).String()}
 }
 
 // Wait returns the advice to wait for something that ends by a given time.
@@ -66,16 +79,16 @@ func (s NextStep) On(node InstanceID) NextStep {
 
 // From returns a step that the agent of another node has advised, as this node must show it.
 func (s NextStep) From(node InstanceID) NextStep {
-	if s.Do = Naming(node, s.Do); s.Node == "" && s.Command != "" {
+	s.Words = s.Words.Or(s.Do).From(string(node))
+	s.Do = s.Words.String()
+	if s.Node == "" && s.Command != "" {
 		s.Node = node
 	}
 	return s
 }
 
 // Naming returns a text that another node has written about itself, with that node's name.
-func Naming(node InstanceID, text string) string {
-	return strings.NewReplacer("this node", string(node), "This node", string(node), "this instance", string(node)).Replace(text)
-}
+func Naming(node InstanceID, text string) string { return say.Detail(text).From(string(node)).String() }
 
 // Urgency says which other advice a [Fault] replaces.
 type Urgency int
@@ -99,6 +112,7 @@ type Fault struct {
 	Reason  Reason
 	Cause   string
 	Step    NextStep
+	Words   say.Text // Cause as data; empty for a fault from an earlier release
 }
 
 // Opinion is the summary that another agent publishes.
@@ -106,6 +120,7 @@ type Opinion struct {
 	State ClusterState
 	Text  string
 	Step  NextStep
+	Words say.Text // Text as data; empty for an opinion from an earlier release
 }
 
 // Span is how long a condition has lasted. Ended is zero while it lasts.

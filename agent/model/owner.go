@@ -5,7 +5,8 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"strings"
+
+	"github.com/quorumd/quorumd/agent/internal/problem"
 )
 
 // This file is about an etcd that has an owner: another program that runs its process, and changes its
@@ -15,19 +16,10 @@ import (
 const NoUnit = "none"
 
 // OwnerRefusal says why the agent refuses a step that only the owner can take.
-const OwnerRefusal = "etcd.unit is none, so another program owns etcd's process and its member list; " +
-	"with kubeadm, these are the kubelet and kubeadm; to see the steps, run: quorumd explain EtcdHasOwner"
+const OwnerRefusal = problem.OwnerRefusal
 
 // StaticWithOwner returns the platform of machines on which etcd has an owner.
-func StaticWithOwner() Platform { return Platform{HasOwner: true, Advice: &ownerAdvice} }
-
-var ownerAdvice = func() Advice {
-	a := staticAdvice
-	a.AwaitStart = "Wait, because etcd's owner starts etcd on {1}"
-	a.Unresponsive = "Check that {1} runs. If it is lost, let etcd's owner replace its member, with the steps in"
-	a.WithoutUnit = "its data is elsewhere: set etcd.data_dir to the directory that etcd uses"
-	return a
-}()
+func StaticWithOwner() Platform { return Platform{HasOwner: true}.with(problem.Owner) }
 
 // UseMembersAsList makes etcd's member list the list of nodes. A member that no agent has claimed belongs to
 // the node with its name. The method replaces maps and slices, so it does not change a view that shares them.
@@ -64,23 +56,3 @@ func (l MemberList) joinsByName() map[string]InstanceID {
 	}
 	return joins
 }
-
-// LeftToOwner returns the step for a node whose etcd has an owner. It replaces each command that needs etcd's
-// unit, or that lets the agents change the members.
-func (s NextStep) LeftToOwner() NextStep {
-	node := cmp.Or(string(s.Node), "each node")
-	steps := Explain(EtcdHasOwner)
-	switch kind, args := ParseCommand(s.Command); {
-	case kind == CmdForceElection, slices.Equal(args, []string{NoUnit}):
-		return Decide("Let etcd's owner restart etcd on "+node+", with the steps in", steps).On(s.Node)
-	case kind == CmdRejoin, kind == CmdRemove:
-		return Decide("Let etcd's owner replace the member on "+node+", with the steps in", steps).On(s.Node)
-	case s.Command == steps.String():
-		s.Do = whereLogIs.Replace(s.Do)
-	}
-	return s
-}
-
-// whereLogIs corrects the texts before [Config.EtcdLog], which only describes how to read the log.
-var whereLogIs = strings.NewReplacer("To read etcd's log,", "To find etcd's log,", "To read its log,", "To find its log,",
-	"To read etcd's error,", "To find etcd's log,", "To read the error,", "To find etcd's log,")

@@ -3,6 +3,8 @@ package model
 import (
 	"slices"
 	"strings"
+
+	"github.com/quorumd/quorumd/agent/internal/problem"
 )
 
 // Platform tells the rules what the facts about machines can prove. The rules never test the name
@@ -21,18 +23,27 @@ type Platform struct {
 	// HasOwner reports whether another program runs etcd, and changes its member list. That list is then
 	// also the list of nodes, and no node has a fence.
 	HasOwner bool
-	// Advice has the texts that differ between platforms.
+	// Words selects the texts that differ between platforms. Advice has some of them for other programs.
+	Words  problem.Platform
 	Advice *Advice
 }
 
+func (p Platform) with(words problem.Platform) Platform {
+	p.Words, p.Advice = words, platformAdvice[words]
+	return p
+}
+
+// RestoreInstead is the answer to a request for a recovery, on a platform without a shared fence.
+const RestoreInstead = problem.RestoreInstead
+
 // AWS returns the platform of an EC2 Auto Scaling group.
 func AWS() Platform {
-	return Platform{ProvesDeath: true, SharedFence: true, Hooks: true, Advice: &awsAdvice}
+	return Platform{ProvesDeath: true, SharedFence: true, Hooks: true}.with(problem.AWS)
 }
 
 // Static returns the platform of machines that are only in a list. A timeout, a missing DNS record
 // and a deleted entry prove nothing about such a machine, and a replacement has the same name.
-func Static() Platform { return Platform{Advice: &staticAdvice} }
+func Static() Platform { return Platform{}.with(problem.Static) }
 
 const staticGroupPrefix = "static:"
 

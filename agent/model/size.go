@@ -1,6 +1,6 @@
 package model
 
-import "fmt"
+import "github.com/quorumd/quorumd/agent/internal/say"
 
 // Megabytes returns a number of bytes in the form that all commands and messages use.
-func Megabytes(bytes int64) string { return fmt.Sprintf("%.1f MB", float64(bytes)/1e6) }
+func Megabytes(bytes int64) string { return say.Size(bytes).String() }

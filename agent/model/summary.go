@@ -1,9 +1,11 @@
 package model
 
 import (
-	"fmt"
 	"strings"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 )
 
 // ClusterState is the state of the cluster in one word, for operators.
@@ -63,6 +65,8 @@ type Summary struct {
 	// the names of the members. Both are empty if there is nothing to do.
 	Reason Reason
 	Cause  string
+	// Diagnosis is Cause as data.
+	Diagnosis say.Text
 	// Situation is the name of the row in the table of situations that gives the cause and the step.
 	// Runbook is the anchor of its section at [RunbookURL].
 	Situation, Runbook string
@@ -76,39 +80,44 @@ type Summary struct {
 	Fault Fault
 }
 
-// These parts of a text say what the state means. [Shorten] removes them first.
-const (
-	noWrites       = "etcd accepts no writes"
-	stillQuorum    = "etcd still has a quorum, but only "
-	noOutage       = "more can fail without an outage"
-	stopsWithNext  = "and etcd stops if one more fails"
-	stopsAnyMoment = "so it can stop at any moment"
-)
+// FirstLineLength is the highest number of characters in the first line of quorumd status.
+const FirstLineLength = 200
+
+// RunbookURL is the address of the runbook. A [Summary] has the anchor of its section.
+const RunbookURL = "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md"
 
 // Text describes the state in one sentence. The sentence does not repeat the value of State, such
 // as at-risk.
-func (s Summary) Text() string {
-	healthy := fmt.Sprintf("%d of %d voters are healthy, ", s.Healthy, s.Voters)
+func (s Summary) Text() string { return s.Line().String() }
+
+// Line is Text as data.
+func (s Summary) Line() say.Text {
+	cause, healthy := s.Diagnosis.Or(s.Cause), problem.HealthyVoters.With(say.Count(s.Healthy), say.Count(s.Voters))
 	if s.Healthy == s.Voters && s.Voters < s.Desired {
-		healthy = fmt.Sprintf("the cluster has %d of %d voters, ", s.Voters, s.Desired)
+		healthy = problem.FewVoters.With(say.Count(s.Voters), say.Count(s.Desired))
 	}
+	line := say.Phrase("{text}")
 	switch {
 	case s.State == ClusterOK && s.Cause != "", s.Reason == DataDiffers && s.State != ClusterDown: // such a member still votes
-		return healthy + "but " + s.Cause
+		line = problem.HealthyBut
 	case s.State == ClusterOK && s.MayFail == 0:
-		return healthy + "and etcd stops if one fails"
+		line = problem.NoneSpare
 	case s.State == ClusterOK:
-		return healthy + fmt.Sprintf("%d can fail without an outage", s.MayFail)
+		line = problem.AllWell
 	case s.State == ClusterDegraded:
-		return healthy + fmt.Sprintf("%d %s: %s", s.MayFail, noOutage, s.Cause)
+		line = problem.Degraded
 	case s.State == ClusterAtRisk && s.Healthy < Quorum(s.Voters):
-		return stillQuorum + healthy + stopsAnyMoment + ": " + s.Cause
+		line = problem.Minority
 	case s.State == ClusterAtRisk:
-		return healthy + stopsWithNext + ": " + s.Cause
+		line = problem.AtRisk
+	case s.State == ClusterDown && s.Cause == "":
+		line = problem.NoWrites
+	case s.State == ClusterDown && strings.HasSuffix(s.Cause, ": "): // the error after it is empty
+		line, cause = problem.NoWritesFor, say.Detail(strings.TrimSuffix(s.Cause, ": "))
 	case s.State == ClusterDown:
-		return strings.TrimSuffix(noWrites+": "+s.Cause, ": ")
+		line = problem.NoWritesFor
 	}
-	return s.Cause
+	return line.With(cause, healthy, say.Count(s.MayFail))
 }
 
 // Capacity is the desired capacity of the cluster's groups, as an agent read it.
@@ -141,17 +150,16 @@ type ClusterTracking struct {
 // SummarizeMissingCluster explains why this node knows no voters. The parameter joinVerdict is the
 // verdict of the concern join. On a worker, this verdict does not explain the cause.
 func (s *Summary) SummarizeMissingCluster(joinVerdict Verdict) {
-	s.Reason, s.Cause = MembersUnavailable, "this node has not found a cluster yet"
-	if joinVerdict.Reason == StartingEtcd {
-		joinVerdict.Detail = "" // it contains the errors of all members, which is too long
-	}
-	switch joinVerdict.Reason {
+	detail := say.Detail(joinVerdict.Detail)
+	switch s.Reason = joinVerdict.Reason; s.Reason {
 	case Worker:
+		s.Reason, s.Diagnosis = MembersUnavailable, problem.NoClusterYet.Cause.With()
 	case ClusterMissing:
-		s.Reason, s.Cause = ClusterMissing, joinVerdict.Detail
+		s.Diagnosis = detail
+	case StartingEtcd: // its detail contains the errors of all members, which is too long
+		s.Diagnosis = problem.NoClusterYet.Cause.With(say.Reason(s.Reason))
 	default:
-		s.Reason = joinVerdict.Reason
-		s.Cause += fmt.Sprintf(" (%s)", strings.TrimSuffix(string(joinVerdict.Reason)+": "+joinVerdict.Detail, ": "))
+		s.Diagnosis = problem.NoClusterYet.Cause.With(say.Reason(s.Reason), detail)
 	}
-	s.NextStep = Decide("See what this node waits for", Explain(s.Reason))
+	s.Cause, s.NextStep = s.Diagnosis.String(), Config{}.Advise(problem.SeeWait, Explain(s.Reason).Value())
 }

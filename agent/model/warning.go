@@ -1,5 +1,9 @@
 package model
 
+import (
+	"github.com/quorumd/quorumd/agent/internal/say"
+)
+
 // Warning is a problem that an operator must solve, because the agent cannot.
 type Warning struct {
 	// Name identifies the warning in logs and metrics.
@@ -10,6 +14,9 @@ type Warning struct {
 	// Dormant is set if the problem matters only before a step that an operator plans, such as an
 	// upgrade. Only quorumd doctor shows such a warning.
 	Dormant bool
+	// Cause and Step are the two parts of Detail. Step is zero if only quorumd explain has the steps.
+	Cause say.Text
+	Step  NextStep
 }
 
 // The warnings. Package explain describes each one.

@@ -1,8 +1,11 @@
 package peer
 
 import (
+	"cmp"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -19,19 +22,68 @@ type Advice struct {
 // Fault is a problem of the agent's own node that only an operator can end.
 type Fault struct {
 	// Blocks is "updates", "member" or "data".
-	Blocks  string `json:"blocks"`
-	Reason  string `json:"reason"`
-	Cause   string `json:"cause"`
-	Do      string `json:"do"`
-	Command string `json:"command,omitempty"`
-	Advice  Advice `json:"advice"`
+	Blocks    string     `json:"blocks"`
+	Reason    string     `json:"reason"`
+	Cause     string     `json:"cause"`
+	Do        string     `json:"do"`
+	Command   string     `json:"command,omitempty"`
+	Advice    Advice     `json:"advice"`
+	Diagnosis *Diagnosis `json:"diagnosis,omitempty"`
+}
+
+// Diagnosis has the two texts of a [Cluster] or a [Fault] as data, with which quorumd shortens them, and shows
+// them on another node. Other programs should read the texts.
+type Diagnosis struct {
+	Text say.Tree `json:"text,omitzero"`
+	Do   say.Tree `json:"do,omitzero"`
+}
+
+// words returns the data of both texts. It ignores data that does not give the published text, as from a later
+// release with other marks.
+func (d *Diagnosis) words(text, do string) (_, _ say.Text) {
+	checked := func(tree say.Tree, want string) say.Text {
+		if t := tree.Text(); t.String() == want {
+			return t
+		}
+		return say.Text{}
+	}
+	d = cmp.Or(d, &Diagnosis{})
+	return checked(d.Text, text), checked(d.Do, do)
+}
+
+// publish returns both texts within their limit, and their data if there is something to do, and both are whole.
+func publish(text say.Text, step model.NextStep) (_, do string, _ *Diagnosis) {
+	whole := text.String()
+	if step.Do == "" || len(whole) > maxSummary || len(step.Do) > maxSummary {
+		return limitTo(whole, maxSummary), limitTo(step.Do, maxSummary), nil
+	}
+	return whole, step.Do, &Diagnosis{text.Tree(), step.Words.Tree()}
+}
+
+func (c Cluster) line() say.Text {
+	line, _ := c.Diagnosis.words(c.Text, c.Do)
+	return line.Or(c.Text)
+}
+
+// FirstLine returns the field Text with at most room characters.
+func (c Cluster) FirstLine(room int) string { return c.line().Fit(room) }
+
+// ClusterFrom returns the two lines of this status, as another node must show them.
+func (s Status) ClusterFrom(node string) Cluster {
+	c := s.Cluster
+	c.Local = false
+	c.set(problem.ReportedBy.With(c.line().From(node), say.Node(node)), s.Step().From(model.InstanceID(node)))
+	return c
 }
 
 var urgencyWords = [...]string{model.BlocksUpdates: "updates", model.BlocksMember: "member", model.BlocksData: "data"}
 
 // SetStep sets the fields with the advice.
-func (c *Cluster) SetStep(s model.NextStep) {
-	c.Do, c.Command, c.Advice = limitTo(s.Do, maxSummary), limitTo(s.Command, maxSummary), fromStep(s)
+func (c *Cluster) SetStep(s model.NextStep) { c.set(c.line(), s) }
+
+func (c *Cluster) set(line say.Text, s model.NextStep) {
+	c.Text, c.Do, c.Diagnosis = publish(line, s)
+	c.Command, c.Advice = limitTo(s.Command, maxSummary), fromStep(s)
 }
 
 // SetSituation sets the name of the situation, and the link to the section of the runbook with this anchor.
@@ -49,34 +101,36 @@ func fromFault(f model.Fault) *Fault {
 	if f.Urgency == model.NoFault {
 		return nil
 	}
-	return &Fault{Blocks: urgencyWords[f.Urgency], Reason: string(f.Reason), Cause: limitTo(f.Cause, maxSummary),
-		Do: limitTo(f.Step.Do, maxSummary), Command: limitTo(f.Step.Command, maxSummary), Advice: fromStep(f.Step)}
+	out := &Fault{Blocks: urgencyWords[f.Urgency], Reason: string(f.Reason), Command: limitTo(f.Step.Command, maxSummary), Advice: fromStep(f.Step)}
+	out.Cause, out.Do, out.Diagnosis = publish(f.Words.Or(f.Cause), f.Step)
+	return out
 }
 
 // Step returns the advice in this status, for an operator on another node.
 func (s Status) Step() model.NextStep {
-	return s.checkedStep(s.Cluster.Do, s.Cluster.Command, s.Cluster.Advice)
+	_, do := s.Cluster.Diagnosis.words(s.Cluster.Text, s.Cluster.Do)
+	return s.checkedStep(s.Cluster.Do, do, s.Cluster.Command, s.Cluster.Advice)
 }
 
 // checkedStep converts advice of this agent for another one. An operator will paste its command. So a command
 // that is not a known one with plain arguments is not passed on. The operator must read it on this agent's node.
-func (s Status) checkedStep(do, command string, a Advice) model.NextStep {
+func (s Status) checkedStep(do string, words say.Text, command string, a Advice) model.NextStep {
 	self, node := model.InstanceID(s.Instance), model.InstanceID(a.Node)
 	kind, _ := model.ParseCommand(command)
 	switch {
 	case do == "":
 		return model.NextStep{}
 	case a.Kind == "", command != "" && kind == model.NoCommand, node != "" && !node.ValidName():
-		return model.Decide("Run on this node", model.CmdStatus.With()).On(self)
+		return model.Config{}.Advise(problem.ReadThere).On(self)
 	}
-	return model.NextStep{Kind: model.ParseStepKind(a.Kind), Do: do, Command: command, Node: node, Until: a.Until}
+	return model.NextStep{Kind: model.ParseStepKind(a.Kind), Do: do, Words: words, Command: command, Node: node, Until: a.Until}
 }
 
 func (s Status) opinion() model.Opinion {
 	if s.Cluster.Do == "" {
 		return model.Opinion{State: model.ClusterState(s.Cluster.State)}
 	}
-	return model.Opinion{State: model.ClusterState(s.Cluster.State), Text: s.Cluster.Text, Step: s.Step()}
+	return model.Opinion{State: model.ClusterState(s.Cluster.State), Text: s.Cluster.Text, Words: s.Cluster.line(), Step: s.Step()}
 }
 
 // fault returns the problem of this agent's node.
@@ -85,7 +139,8 @@ func (s Status) fault() model.Fault {
 	if f == nil {
 		return model.Fault{}
 	}
-	out := model.Fault{Urgency: model.BlocksUpdates, Reason: model.Reason(f.Reason), Cause: f.Cause, Step: s.checkedStep(f.Do, f.Command, f.Advice)}
+	cause, do := f.Diagnosis.words(f.Cause, f.Do)
+	out := model.Fault{Urgency: model.BlocksUpdates, Reason: model.Reason(f.Reason), Cause: f.Cause, Words: cause, Step: s.checkedStep(f.Do, do, f.Command, f.Advice)}
 	for u := model.BlocksUpdates; u <= model.BlocksData; u++ {
 		if urgencyWords[u] == f.Blocks {
 			out.Urgency = u

@@ -2,15 +2,18 @@ package peer
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestFaultOfOtherAgent checks that a fault arrives whole, unless its command could run something else.
 func TestFaultOfOtherAgent(t *testing.T) {
-	askThere := model.Decide("Run on this node", model.CmdStatus.With()).On("i-a")
+	askThere := model.Config{}.Advise(problem.ReadThere).On("i-a")
 	restart := model.Run("Restart etcd", model.CmdRestartUnit.With("etcd")).On("i-a")
 	with := func(command string) model.NextStep {
 		s := restart
@@ -28,7 +31,7 @@ func TestFaultOfOtherAgent(t *testing.T) {
 		{with("rm -r /var/lib/etcd"), askThere},
 		{restart.On("i-a; reboot"), askThere},
 	} {
-		fault := model.Fault{Urgency: model.BlocksData, Reason: model.AwaitMount, Cause: "a cause", Step: c.sent}
+		fault := model.Fault{Urgency: model.BlocksData, Reason: model.AwaitMount, Cause: "a cause", Words: say.Detail("a cause"), Step: c.sent}
 		data, err := json.Marshal(BriefFromPass(model.View{Self: model.Self{Instance: "i-a"}}, model.Decision{Summary: model.Summary{Fault: fault}}, Identity{}))
 		must(t, err)
 		var s Status
@@ -42,7 +45,35 @@ func TestFaultOfOtherAgent(t *testing.T) {
 // TestAdviceOfOlderAgent checks advice without a kind. Nothing says on which node its command must run.
 func TestAdviceOfOlderAgent(t *testing.T) {
 	s := Status{Instance: "i-a", Cluster: Cluster{Do: "Run on this node", Command: model.RejoinCommand}}
-	if got := s.Step().From("i-a"); got != model.Decide("Run on i-a", model.CmdStatus.With()).On("i-a") {
+	if got := s.Step().From("i-a"); got.Do != "Run on i-a" || got.Command != "quorumd status" || got.Node != "i-a" || got.Kind != model.StepDecide {
 		t.Errorf("got %+v, want the advice to read the status on i-a", got)
+	}
+}
+
+// TestDiagnosis checks that another node shows the same lines, whether it gets their data, only their texts, or data
+// that it does not understand.
+func TestDiagnosis(t *testing.T) {
+	cause := problem.StartFails.Cause.With(say.Error("permission denied"))
+	summary := model.Summary{State: model.ClusterDown, Cause: cause.String(), Diagnosis: cause, NextStep: model.Config{}.Advise(problem.StartFails.Step)}
+	for name, change := range map[string]func(*Cluster){
+		"this release":       func(*Cluster) {},
+		"an earlier release": func(c *Cluster) { c.Diagnosis = nil },
+		"a later release":    func(c *Cluster) { c.Diagnosis.Text.Words, c.Diagnosis.Do.Words = "{later}", "{later}" },
+	} {
+		data, err := json.Marshal(BriefFromPass(model.View{}, model.Decision{Summary: summary}, Identity{}))
+		must(t, err)
+		var s Status
+		must(t, json.Unmarshal(data, &s))
+		if got := s.Cluster.Diagnosis.Text.Text(); got != summary.Line() {
+			t.Fatalf("the data of %q arrives as %q", summary.Text(), got)
+		}
+		change(&s.Cluster)
+		c := s.ClusterFrom("a")
+		if want := "etcd accepts no writes: the agent cannot start etcd on a (permission denied) (reported by a)"; c.FirstLine(100) != want {
+			t.Errorf("%s: the first line is %q, want %q", name, c.FirstLine(100), want)
+		}
+		if !strings.HasSuffix(c.Do, "run on a") || c.Advice.Node != "a" {
+			t.Errorf("%s: the step is %q on %q, want one for a", name, c.Do, c.Advice.Node)
+		}
 	}
 }

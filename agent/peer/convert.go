@@ -144,9 +144,9 @@ func fromRecord(r model.Record) Record {
 
 func fromSummary(s model.Summary) Cluster {
 	c := Cluster{State: string(s.State), Since: s.Since, Voters: s.Voters, Healthy: s.Healthy, Desired: s.Desired, MayFail: s.MayFail,
-		Text: limitTo(s.Text(), maxSummary), Reason: string(s.Reason), Local: s.Local,
+		Reason: string(s.Reason), Local: s.Local,
 		Backup: s.Backup.Name, BackupComplete: s.Backup.Final}
-	c.SetStep(s.NextStep)
+	c.set(s.Line(), s.NextStep)
 	c.SetSituation(s.Situation, s.Runbook)
 	return c
 }

@@ -133,6 +133,7 @@ func TestFromPass(t *testing.T) {
 	}
 	got := FromPass(view(), decision(), Identity{Sequence: 7, Quorumd: "v1",
 		AgentURL: func(host string) string { return "http://" + host + ":2382" }})
+	want.Cluster.Diagnosis = &Diagnosis{Text: decision().Summary.Line().Tree()}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Fatalf("FromPass returned another status (-want +got):\n%s", d)
 	}

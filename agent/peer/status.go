@@ -211,6 +211,8 @@ type Cluster struct {
 	BackupComplete bool   `json:"backup_complete,omitempty"`
 	// Local reports whether Text and Do are about a fault of this agent's own node.
 	Local bool `json:"local,omitempty"`
+	// Diagnosis is missing for an agent of an earlier release.
+	Diagnosis *Diagnosis `json:"diagnosis,omitempty"`
 }
 
 // Lifecycle is the instance's target state and its current state in the group.

@@ -26,7 +26,7 @@ func TestClientCertificateWarnings(t *testing.T) {
 		{Name: model.WarnClientCertificate, Detail: "the certificate of old; app expired on 2026-11-23 12:00:00" + remedy + "'old; app'"},
 		{Name: model.WarnClientCertificate, Detail: "the certificate of billing expires on 2026-12-24 12:00:00" + remedy + "billing"},
 	}
-	if diff := cmp.Diff(want, got); diff != "" {
+	if diff := cmp.Diff(want, got, onlyTexts); diff != "" {
 		t.Errorf("warnings (-want +got):\n%s", diff)
 	}
 }

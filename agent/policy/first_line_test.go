@@ -7,6 +7,8 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -14,31 +16,36 @@ import (
 // room is what the longest state leaves of the first line.
 const room = model.FirstLineLength - len("etcd DEGRADED for 47h59m59s: ")
 
-// renamed returns a text in which the nodes i-1 to i-9 have names of a length, and these names.
-func renamed(text string, length int) (string, []model.InstanceID) {
-	var nodes []model.InstanceID
-	return regexp.MustCompile(`\bi-\d\b`).ReplaceAllStringFunc(text, func(name string) string {
-		name = "i-" + strings.Repeat("0", length-len(name)) + name[2:]
-		nodes = append(nodes, model.InstanceID(name))
-		return name
-	}), nodes
+// renamed returns a text in which the nodes i-1 to i-9 have names of a length.
+func renamed(text say.Text, length int) say.Text {
+	var rename func(say.Tree) say.Tree
+	rename = func(t say.Tree) say.Tree {
+		t.Words = regexp.MustCompile(`\bi-\d\b`).ReplaceAllStringFunc(t.Words, func(name string) string {
+			return "i-" + strings.Repeat("0", length-len(name)) + name[2:]
+		})
+		for i, v := range t.Values {
+			t.Values[i] = rename(v)
+		}
+		return t
+	}
+	return rename(text.Tree()).Text()
 }
 
-// TestFirstLineOfEachSituation checks that the first line fits, and keeps each word of the main cause.
+// TestFirstLineOfEachSituation checks that the first line fits, and keeps each word of the main cause. A name in a finished
+// sentence is only a word, so one that fills the whole line takes the words around it along.
 func TestFirstLineOfEachSituation(t *testing.T) {
 	for name, c := range situationCases {
 		s := &scene{newVerifying(steady())}
 		c.arrange(s)
 		_, d := Next(s.cfg, s.state, s.view)
 		for _, length := range []int{19, 63, 253} {
-			text, nodes := renamed(d.Summary.Text(), length)
-			line := model.Shorten(text, room, nodes)
+			line := renamed(d.Summary.Line(), length).Fit(room)
 			if n := utf8.RuneCountInString(line); n > room {
 				t.Errorf("%s has %d characters, want at most %d: %s", name, n, room, line)
 			}
 			cause, _, _ := strings.Cut(d.Summary.Cause, "; ")
-			for _, words := range regexp.MustCompile(`\bi-\d\b(, | and )?`).Split(cause, -1) {
-				if !strings.Contains(line, words) {
+			for _, words := range regexp.MustCompile(`\bi-\d\b(, | and | reports: )?`).Split(cause, -1) {
+				if nameWasWord := length > room && strings.Contains(line, "..."); !strings.Contains(line, words) && !nameWasWord {
 					t.Errorf("%s with names of %d characters lacks %q: %s", name, length, words, line)
 				}
 			}
@@ -68,7 +75,7 @@ func (s *scene) changeOthers(change func(*model.Peer)) {
 
 // TestFirstLineOfSevenNodes checks that an error of several nodes is named once, and that a long one keeps its end.
 func TestFirstLineOfSevenNodes(t *testing.T) {
-	longError := "the agent cannot start etcd on this node (write " + strings.Repeat("/directory", 40) + ": permission denied)"
+	longError := problem.StartFails.Cause.With(say.Error("write " + strings.Repeat("/directory", 40) + ": permission denied"))
 	for _, c := range []struct {
 		once    string
 		arrange func(*scene)
@@ -85,7 +92,7 @@ func TestFirstLineOfSevenNodes(t *testing.T) {
 		}},
 		{"permission denied", func(s *scene) {
 			s.changeOthers(func(o *model.Peer) {
-				o.Fault = model.Fault{Urgency: model.BlocksData, Reason: model.StartingEtcd, Cause: longError, Step: model.Decide("Correct it", model.Command{})}
+				o.Fault = model.Fault{Urgency: model.BlocksData, Reason: model.StartingEtcd, Cause: longError.String(), Words: longError, Step: model.Decide("Correct it", model.Command{})}
 			})
 		}},
 	} {
@@ -94,8 +101,8 @@ func TestFirstLineOfSevenNodes(t *testing.T) {
 		c.arrange(s)
 		_, d := Next(s.cfg, s.state, s.view)
 		for _, length := range []int{19, 63, 253} {
-			text, nodes := renamed(d.Summary.Text(), length)
-			line := model.Shorten(text, room, nodes)
+			whole := renamed(d.Summary.Line(), length)
+			text, line := whole.String(), whole.Fit(room)
 			if utf8.RuneCountInString(line) > room || strings.Count(line, c.once) != 1 || strings.Count(text, c.once) != 1 {
 				t.Errorf("want at most %d characters, and %q once, in: %s\nThe whole text is: %s", room, c.once, line, text)
 			}

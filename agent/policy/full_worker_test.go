@@ -3,6 +3,8 @@ package policy
 import (
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -14,7 +16,7 @@ func TestFullOnWorker(t *testing.T) {
 	v.Self.Instance, v.Record = "i-9", model.Record{}
 	fillDatabases(&v, 100, 100, 100)
 	_, d := Next(cfg, model.State{}, v)
-	if want := model.Decide("To see what the alarm waits for, run on i-1", model.CmdStatus.With()).On("i-1"); d.Summary.NextStep != want {
+	if want := model.Decide("To see what the alarm waits for, run on i-1", model.CmdStatus.With()).On("i-1"); !cmp.Equal(d.Summary.NextStep, want, onlyTexts) {
 		t.Errorf("the advice is %+v, want %+v", d.Summary.NextStep, want)
 	}
 }

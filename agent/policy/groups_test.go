@@ -332,7 +332,7 @@ func TestTwoLocks(t *testing.T) {
 		_, d := Next(model.DefaultConfig(), model.State{}, v)
 		want := model.Warning{Name: model.WarnTagConflict, Detail: "the agent of i-2 and this agent use different locks, because their cluster names are " + tt.other + " and " + tt.own +
 			"; on each node that does not use the name payments, delete the file cluster-name in state_dir (/var/lib/quorumd), then run: systemctl restart quorumd"}
-		if !slices.Contains(d.Warnings, want) {
+		if !hasWarning(d, want) {
 			t.Errorf("with the cluster name %s on this node: got warnings %v, want %v among them", tt.own, d.Warnings, want)
 		}
 	}

@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -14,7 +13,7 @@ func TestRebooterWarning(t *testing.T) {
 	cfg.Reboot.Strategy = model.StrategyOff
 	v.Rebooters = model.Observed([]model.Rebooter{{Unit: "a.service", Why: "why", Do: "do"}}, v.Now)
 	want := model.Warning{Name: model.WarnUnitConflict, Detail: "a.service is active: why; do"}
-	if _, d := Next(cfg, model.State{}, v); !slices.Contains(d.Warnings, want) {
+	if _, d := Next(cfg, model.State{}, v); !hasWarning(d, want) {
 		t.Errorf("got the warnings %v, want %v", d.Warnings, want)
 	}
 }

@@ -2,9 +2,11 @@ package policy
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/status"
@@ -22,6 +24,9 @@ func TestSituations(t *testing.T) {
 				t.Errorf("the summary names the situation %q, want %s", named, row.Name)
 			}
 			first, second := string(d.Summary.State)+": "+d.Summary.Text(), d.Summary.Do+": "+d.Summary.Command
+			if strings.ContainsAny(first+second, "{}") {
+				t.Errorf("a value is missing:\n%s\n%s", first, second)
+			}
 			if row.Name != name || !regexp.MustCompile(c.first).MatchString(first) || !regexp.MustCompile(c.second).MatchString(second) {
 				t.Errorf("got the situation %s:\n%s\n%s\nwant lines that match %q and %q", row.Name, first, second, c.first, c.second)
 			}
@@ -43,10 +48,10 @@ func TestTableOfSituations(t *testing.T) {
 		if _, tested := situationCases[row.Name]; !tested {
 			t.Errorf("the situation %s has no test: add it to situationCases", row.Name)
 		}
-		if !anchors[row.Runbook] || !anchors[row.RunbookOn(staticConfig().Platform)] {
+		if !anchors[row.Runbook] || !anchors[row.RunbookOn(problem.Static)] {
 			t.Errorf("the situation %s refers to docs/runbook.md#%s, which does not exist", row.Name, row.Runbook)
 		}
-		if section := row.RunbookOn(model.StaticWithOwner()); !anchors[section] || section == "etcd-does-not-start" {
+		if section := row.RunbookOn(problem.Owner); !anchors[section] || section == "etcd-does-not-start" {
 			t.Errorf("with an owner, the situation %s refers to docs/runbook.md#%s, which is missing, or needs etcd's unit", row.Name, section)
 		}
 	}

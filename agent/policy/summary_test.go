@@ -155,7 +155,7 @@ func TestSummary(t *testing.T) {
 		if c.want.Desired == 0 && c.want.Voters != 0 {
 			c.want.Desired = 3
 		}
-		if diff := cmp.Diff(c.want, d.Summary); diff != "" {
+		if diff := cmp.Diff(c.want, d.Summary, onlyTexts); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", c.name, diff)
 		}
 	}

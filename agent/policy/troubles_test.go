@@ -77,8 +77,8 @@ func TestEachTroubleHasARow(t *testing.T) {
 		s := &scene{newVerifying(steady())}
 		c.arrange(s)
 		for _, found := range newPass(s.cfg, s.state, &s.view).Troubles {
-			if _, hasRow := situationCases[found.Kind]; !hasRow {
-				t.Errorf("%s has the trouble %s, which has no row", name, found.Kind)
+			if _, hasRow := situationCases[found.Kind.Name]; !hasRow {
+				t.Errorf("%s has the trouble %s, which has no row", name, found.Kind.Name)
 			}
 		}
 	}

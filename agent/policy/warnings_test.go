@@ -1,11 +1,15 @@
 package policy
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -62,7 +66,7 @@ func TestCertificateWarnings(t *testing.T) {
 		{Name: model.WarnCertificateInvalid, File: "/never", Detail: "/never cannot be used: not there"},
 		{Name: model.WarnCertificateInvalid, File: "/half", Detail: "/half has changed and cannot be used (no end); the agent keeps using the old content"},
 	}
-	if diff := cmp.Diff(want, got); diff != "" {
+	if diff := cmp.Diff(want, got, onlyTexts); diff != "" {
 		t.Errorf("warnings (-want +got):\n%s", diff)
 	}
 }
@@ -184,7 +188,7 @@ func TestClusterWarnings(t *testing.T) {
 		if got := d.Verdicts[model.ConcernCluster].Reason; got != c.cluster {
 			t.Errorf("%s: the concern cluster has reason %s, want %s", c.name, got, c.cluster)
 		}
-		if diff := cmp.Diff(c.want, d.Warnings); diff != "" {
+		if diff := cmp.Diff(c.want, d.Warnings, onlyTexts); diff != "" {
 			t.Errorf("%s: warnings (-want +got):\n%s", c.name, diff)
 		}
 	}
@@ -234,4 +238,11 @@ func TestRecoveredWarning(t *testing.T) {
 			t.Errorf("%s after the recovery: got the recovery %v for the metrics, want one: %t", c.after, d.Recovered, warns)
 		}
 	}
+}
+
+// onlyTexts lets cmp compare the printed texts, and not the data from which they are made.
+var onlyTexts = cmp.Options{cmpopts.IgnoreTypes(say.Text{}), cmpopts.IgnoreFields(model.Warning{}, "Step")}
+
+func hasWarning(d model.Decision, want model.Warning) bool {
+	return slices.ContainsFunc(d.Warnings, func(w model.Warning) bool { return cmp.Equal(w, want, onlyTexts) })
 }

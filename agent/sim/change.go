@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -322,7 +322,7 @@ func (w *world) followChange(s model.Summary) bool {
 		return false
 	}
 	w.undoChanges()
-	if strings.Contains(s.Do, model.RestartCommand) {
+	if w.advises(s, problem.FellBack.Step) {
 		w.after(15*time.Second, w.current().requestRestarts)
 	}
 	return true

@@ -3,9 +3,9 @@ package sim
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -49,7 +49,7 @@ func (w *world) followDataAdvice() {
 func (w *world) replaceBadDisk(s model.Summary) bool {
 	m := w.machine(s.Node)
 	switch {
-	case m == nil || !strings.Contains(s.Do, "Replace its disk"):
+	case m == nil || !w.advises(s, problem.ReplaceBadDisk):
 		return false
 	case w.static == nil:
 		w.groupTerminates(m)

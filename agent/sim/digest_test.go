@@ -149,7 +149,9 @@ func appendValue(b []byte, v reflect.Value) []byte {
 	case reflect.Struct:
 		b = append(b, '{')
 		for i := range v.NumField() {
-			b = appendValue(b, v.Field(i))
+			if t := v.Field(i).Type(); t != reflect.TypeFor[*peer.Diagnosis]() { // it only repeats two texts
+				b = appendValue(b, v.Field(i))
+			}
 		}
 		return b
 	case reflect.Array, reflect.Slice:

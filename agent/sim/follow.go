@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -106,7 +107,7 @@ func (a *agent) publishSummary(s model.Summary) {
 	a.summary = s
 	changed := s.Fault.Reason != was.Fault.Reason || s.Fault.Step != was.Fault.Step
 	if o := a.opinion; (a.w.adviceOnly() || a.w.opt.plan != nil) && (s.State != o.State || s.NextStep != o.Step) {
-		a.opinion, changed = model.Opinion{State: s.State, Text: s.Text(), Step: s.NextStep}, true
+		a.opinion, changed = model.Opinion{State: s.State, Text: s.Text(), Words: s.Line(), Step: s.NextStep}, true
 	}
 	if changed {
 		a.w.touch(model.SourcePeers)
@@ -215,4 +216,9 @@ func adviceVariants() []Variant {
 			return model.Run("Run on one node", model.CmdVerify.With()).On("i-01")
 		})},
 	}
+}
+
+// advises reports whether a summary has one of some declared steps.
+func (w *world) advises(s model.Summary, steps ...*problem.Step) bool {
+	return slices.ContainsFunc(steps, func(step *problem.Step) bool { return s.Words.Has(step.On(w.cfg.Platform.Words).Do) })
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -139,13 +140,13 @@ func (w *world) setTagByHand(command string) {
 var (
 	saysAbandon = regexp.MustCompile(`--abandon ([a-z0-9,-]+)`)
 	setsTag     = regexp.MustCompile(`ResourceId=([^,]+),.*Value=([0-9a-f]+)`)
-	saysUnlist  = regexp.MustCompile(`(i-[a-z0-9]+) \(EC2 does not know it; if it no longer exists, remove its id`)
+	saysUnlist  = regexp.MustCompile(`(i-[a-z0-9]+)` + regexp.QuoteMeta(problem.NotInEC2))
 )
 
 // followWords does a step that a text of the machine's agent names, and reports whether there was one.
 func (w *world) followWords(m *machine, s model.Summary, text string) bool {
 	gone := func(id model.InstanceID) bool { return w.machine(id).state == model.InstanceNotFound }
-	if strings.Contains(text, "needs ec2:CreateTags") && !w.follower.rolesCorrected {
+	if strings.Contains(text, problem.NeedsTagging) && !w.follower.rolesCorrected {
 		w.logf("", "an operator corrects the roles of the instances")
 		w.follower.rolesCorrected, w.awsFaultAt = true, w.now
 		return true
@@ -192,7 +193,7 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 	if kind, _ := commandOf(s); s.Node == "" && (kind == model.CmdJournal || kind == model.CmdStatus) && w.attendEach() {
 		return true
 	}
-	if strings.Contains(s.Do, "if it was added by hand, start it") && w.startUnstarted() {
+	if w.advises(s, problem.StartUnknownVoter) && w.startUnstarted() {
 		return true
 	}
 	c := w.current()
@@ -242,7 +243,7 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 	case model.MembersUnavailable:
 		return w.attendEach() || w.lossReason() != "" && w.enableRecovery()
 	case model.DataDiffers, model.CorruptAlarm:
-		if strings.Contains(s.Do, "If it is lost, continue with another copy") {
+		if w.advises(s, problem.CheckLastCopy) {
 			return w.continueWithout(c, m)
 		}
 		if kind, _ := commandOf(s); kind != model.CmdExplain || m.agent == nil || s.Node != "" {
@@ -330,10 +331,14 @@ func (w *world) enableRecovery() bool {
 	return true
 }
 
-// terminateUseless terminates the instance that the advice is about, if its words say so.
+// terminations are the steps that offer to terminate their node.
+var terminations = []*problem.Step{problem.WrongInStandby.Step, problem.DoesNotLeave.Step, problem.LeaveToTagged, problem.NeverHadLeader.Step,
+	problem.GiveUpHolder, problem.OnlyOtherVolume.Step, problem.OnlyLearner.Step, problem.StaysAtZero.Step, problem.FounderStays}
+
+// terminateUseless terminates the instance that the advice is about, if its step says so.
 func (w *world) terminateUseless(s model.Summary) bool {
 	m := w.machine(s.Node)
-	if m == nil || !strings.Contains(s.Do, "terminate "+string(m.id)) && !strings.Contains(s.Do, "terminate this instance") {
+	if m == nil || !w.advises(s, terminations...) {
 		return false
 	}
 	m.terminate()

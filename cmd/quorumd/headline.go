@@ -62,7 +62,7 @@ func (r report) bestReport() peer.Cluster {
 		return c
 	}
 	if i := slices.IndexFunc(r.Others, remoteNode.knowsState); i >= 0 {
-		return r.Others[i].reportedCluster()
+		return r.Others[i].Status.ClusterFrom(r.Others[i].Instance)
 	}
 	c.State = string(model.ClusterUnknown)
 	return c
@@ -74,14 +74,6 @@ func knowsState(s peer.Status) bool {
 
 func (o remoteNode) knowsState() bool {
 	return o.Status != nil && o.Error == "" && knowsState(*o.Status)
-}
-
-// reportedCluster returns the two lines of another agent, as this node must show them.
-func (o remoteNode) reportedCluster() peer.Cluster {
-	c, node := o.Status.Cluster, model.InstanceID(o.Instance)
-	c.Text, c.Local = model.Naming(node, c.Text)+" (reported by "+o.Instance+")", false
-	c.SetStep(o.Status.Step().From(node))
-	return c
 }
 
 // onlyAgentHangs reports whether this node's agent is stalled, and no other agent knows the state.
@@ -127,20 +119,9 @@ var stateWords = map[string]string{
 	string(model.ClusterUnknown):  "UNKNOWN",
 }
 
-// names returns the names of all nodes that the first line can have.
-func (r report) names() (all []model.InstanceID) {
-	for _, n := range r.nodes() {
-		all = append(all, model.InstanceID(n.id))
-	}
-	for _, a := range r.Self.Agents {
-		all = append(all, model.InstanceID(a.Instance))
-	}
-	return all
-}
-
 // headline prints the state of the cluster in the first line, and what to do in the second line. It reports
 // whether the text was too long for the first line.
-func (u *ui) headline(c peer.Cluster, nodes []model.InstanceID) (shortened bool) {
+func (u *ui) headline(c peer.Cluster) (shortened bool) {
 	word, style := stateWords[c.State], bold
 	if c.State != string(model.ClusterOK) {
 		style = red
@@ -148,9 +129,9 @@ func (u *ui) headline(c peer.Cluster, nodes []model.InstanceID) (shortened bool)
 			word += " for " + ageOf(c.Since)
 		}
 	}
-	state, whole := "etcd "+word, clean(c.Text)
-	text := model.Shorten(whole, model.FirstLineLength-len(state+": "), nodes)
-	fmt.Fprintf(u.out, "%s: %s\n", u.paint(style, state), text)
+	state := "etcd " + word
+	text := c.FirstLine(model.FirstLineLength - len(state+": "))
+	fmt.Fprintf(u.out, "%s: %s\n", u.paint(style, state), clean(text))
 	do := "nothing"
 	if c.Do != "" {
 		do = c.Do
@@ -162,5 +143,5 @@ func (u *ui) headline(c peer.Cluster, nodes []model.InstanceID) (shortened bool)
 		do += " (at most until " + until.UTC().Format(time.TimeOnly) + " UTC, in " + seconds(max(0, time.Until(until)).Seconds()) + ")"
 	}
 	fmt.Fprintf(u.out, "do: %s\n", clean(do))
-	return text != whole
+	return text != c.Text
 }

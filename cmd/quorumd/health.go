@@ -55,7 +55,7 @@ code is the state. Nagios, Icinga and Sensu use the same codes:
 			}
 		}
 		c := r.cluster()
-		a.ui.headline(c, r.names())
+		a.ui.headline(c)
 		return healthError(c)
 	}
 	return cmd

@@ -12,7 +12,7 @@ import (
 // report prints the state of the cluster, the nodes and all problems. If verbose is true, it also
 // prints everything that this node's agent observes and decides.
 func (u *ui) report(r report, verbose bool) error {
-	shortened := u.headline(r.Cluster, r.names())
+	shortened := u.headline(r.Cluster)
 	fmt.Fprintln(u.out)
 	if r.agent != agentDecides {
 		u.printSituation(r.Cluster, shortened)

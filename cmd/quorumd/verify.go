@@ -170,7 +170,7 @@ var dataWords = map[model.DataState]string{
 func (u *ui) verifyResult(r verifyResult, c peer.Cluster) error {
 	if r.differs() {
 		u.removedVoters(r)
-		u.headline(c, nil) // the table below names each voter
+		u.headline(c) // the table below names each voter
 		fmt.Fprintln(u.out)
 	} else if r.Agreed {
 		fmt.Fprintf(u.out, "All %d voters have the same data at revision %d.\n\n", len(r.Voters), r.Revision)

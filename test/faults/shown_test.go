@@ -168,11 +168,7 @@ func (t truth) explains(c peer.Cluster, e expected) bool {
 
 // printed returns the text of the first line. The state before it leaves least room if it is long, and has lasted for long.
 func (t truth) printed(c peer.Cluster) string {
-	var nodes []model.InstanceID
-	for id := range strings.FieldsSeq(t.unhealthy) {
-		nodes = append(nodes, model.InstanceID(id))
-	}
-	return model.Shorten(c.Text, model.FirstLineLength-len("etcd DEGRADED for 59m59s: "), nodes)
+	return c.FirstLine(model.FirstLineLength - len("etcd DEGRADED for 59m59s: "))
 }
 
 // mismatch returns what is wrong in the first two lines of `quorumd status`, or "" if both lines

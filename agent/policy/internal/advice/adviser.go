@@ -1,6 +1,8 @@
 package advice
 
 import (
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -26,4 +28,9 @@ func (a *Adviser) Election() model.Verdict { return a.Verdicts[model.ConcernElec
 func (a *Adviser) JoinNeedsOperator() bool {
 	q := a.Joining().Question
 	return q != nil && q.Reason != model.ClusterMissing
+}
+
+// Advise returns a declared step with its values.
+func (a *Adviser) Advise(s *problem.Step, values ...say.Text) model.NextStep {
+	return a.Config.Advise(s, values...)
 }

@@ -3,8 +3,9 @@ package advice
 import (
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -38,26 +39,25 @@ func (a *Adviser) certificateFault(s model.Summary) model.Fault {
 	expiredCA := slices.IndexFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return c.Issues && c.Problem == "" && isUnusable(p, c) })
 	switch {
 	case expiredCA >= 0: // open connections can hide it, but no new one works
-		return certificateStep(model.WarnCAExpiring, "the CA expired on "+p.View.Certificates.Value[expiredCA].NotAfter.UTC().Format(time.DateTime),
-			"If this machine's clock is right, replace the CA, and then restart each etcd")
+		return fault(p, model.BlocksMember, problem.CAExpired, say.Time(p.View.Certificates.Value[expiredCA].NotAfter))
 	case own:
-		return certificateStep(model.WarnCertificateRejected, why, "Give this node a certificate that also has its address")
+		return fault(p, model.BlocksMember, problem.LacksAddress, say.Detail(why))
 	case otherCA >= 0 && (blind || p.Record().Member == 0):
-		return certificateStep(model.WarnCertificateRejected, p.View.Certificates.Value[otherCA].Rejected,
-			"Give all nodes the same file, and restart the agent where you have replaced it. If a cluster exists, use the file of its members")
+		return fault(p, model.BlocksMember, problem.OtherCA, say.Detail(p.View.Certificates.Value[otherCA].Rejected))
 	case a.JoinNeedsOperator():
 		return model.Fault{}
 	case !blind:
 		return OwnCertificateFault(p)
 	case why != "":
-		return rejectedFault(why)
+		return rejectedFault(p, why)
 	}
 	if i := slices.IndexFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return isUnusable(p, c) }); i >= 0 {
-		return unusableFile(p.View.Certificates.Value[i])
+		return unusableFile(p, p.View.Certificates.Value[i])
 	}
 	if l := p.View.LocalEtcd; s.Voters == 0 && l.Fresh(p.Now, p.Config.StaleAfter) && l.Value.Client.Answer == model.PortInconclusive {
-		return model.Fault{Urgency: model.BlocksMember, Reason: s.Reason, Cause: "certificates or a password prevent requests to etcd on this node",
-			Step: model.Decide("Check etcd.ca_file, etcd.cert_file and etcd.username in quorumd.yaml. To see the error, run on this node", model.CmdDoctor.With())}
+		f := fault(p, model.BlocksMember, problem.CertificateUnusable)
+		f.Reason = s.Reason
+		return f
 	}
 	return model.Fault{}
 }
@@ -76,9 +76,9 @@ func OwnCertificateFault(p *know.Pass) model.Fault {
 	case max(file, rejected) < 0 || !lacksConnections(p):
 		return model.Fault{}
 	case file >= 0:
-		return unusableFile(all[file])
+		return unusableFile(p, all[file])
 	}
-	return rejectedFault(all[rejected].Rejected)
+	return rejectedFault(p, all[rejected].Rejected)
 }
 
 // lacksConnections reports whether this node's member runs, but does not serve, or does not reach another voter.
@@ -90,15 +90,11 @@ func lacksConnections(p *know.Pass) bool {
 	return !serves || slices.ContainsFunc(p.Cuts(), func(l model.Link) bool { return l.A == p.Own || l.B == p.Own })
 }
 
-func rejectedFault(why string) model.Fault {
+func rejectedFault(p *know.Pass, why string) model.Fault {
 	if strings.Contains(why, " is not valid before ") {
-		return certificateStep(model.WarnClockWrong, why, "Compare the time of this node with the other nodes, and correct the wrong clock")
+		return fault(p, model.BlocksMember, problem.TooEarly, say.Detail(why))
 	}
-	return certificateStep(model.WarnCertificateRejected, why, "Replace that certificate. If it has the name that its member advertises, add this name to etcd.member_names")
-}
-
-func certificateStep(why model.Reason, cause, do string) model.Fault {
-	return model.Fault{Urgency: model.BlocksMember, Reason: why, Cause: cause, Step: model.Decide(do+". For details, run", model.Explain(why))}
+	return fault(p, model.BlocksMember, problem.Rejected, say.Detail(why))
 }
 
 // isUnusable reports whether a file has expired, or has never had valid content.
@@ -106,13 +102,13 @@ func isUnusable(p *know.Pass, c model.Certificate) bool {
 	return c.Rejected == "" && !c.NotIssued() && c.NotAfter.Before(p.Now)
 }
 
-func unusableFile(c model.Certificate) model.Fault {
-	reason, cause := model.Reason(model.WarnCertificateInvalid), "cannot be used: "+c.Problem
-	if !c.NotAfter.IsZero() {
-		reason, cause = model.WarnCertificateExpiring, "expired on "+c.NotAfter.UTC().Format(time.DateTime)
-	}
+func unusableFile(p *know.Pass, c model.Certificate) model.Fault {
+	found, expired := problem.FileInvalid, problem.FileExpired
 	if c.Setting != "" {
-		return certificateStep(reason, "the certificate that etcd presents at "+c.File+" "+cause, "Replace the file in etcd's setting "+c.Setting+" on this node")
+		found, expired = problem.PresentedInvalid, problem.PresentedExpired
 	}
-	return certificateStep(reason, "the certificate "+c.File+" "+cause, "Replace this file on this node, and the agent reads it again")
+	if !c.NotAfter.IsZero() {
+		found = expired
+	}
+	return fault(p, model.BlocksMember, found, say.File(c.File), say.Name(c.Setting), say.Time(c.NotAfter), say.Error(c.Problem))
 }

@@ -1,36 +1,24 @@
 package advice
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-var exitTexts = map[model.ExitCause]string{
-	model.ExitOutOfMemory:  "out of memory",
-	model.ExitKilled:       "killed by SIGKILL",
-	model.ExitNoSpace:      "no space left on its disk",
-	model.ExitReadOnly:     "its disk is read-only",
-	model.ExitIOError:      "an I/O error",
-	model.ExitPermission:   "permission denied for one of its files",
-	model.ExitOpenFiles:    "too many open files",
-	model.ExitPortTaken:    "another program uses one of its ports",
-	model.ExitNoAddress:    "the machine lacks an address on which it must listen",
-	model.ExitCertificate:  "it cannot use a certificate or its key",
-	model.ExitSetting:      "a setting is invalid",
-	model.ExitNoProgram:    "its program is missing, or cannot run",
-	model.ExitDamagedFiles: "its files are damaged",
-}
-
 // ExitText says why etcd has ended. If the cause is unknown, it has etcd's last error.
-func ExitText(e model.Exit) string {
-	if e.Message != "" {
-		e.Status += ", last error: " + e.Message
+func ExitText(e model.Exit) say.Text {
+	if known, ok := problem.Exits[string(e.Cause)]; ok {
+		return known.Cause.With()
 	}
-	return cmp.Or(exitTexts[e.Cause], e.Status)
+	if e.Status+e.Message == "" {
+		return say.Text{}
+	}
+	return problem.OtherExit.With(say.Name(e.Status), say.Error(e.Message))
 }
 
 // readsDamage reports whether the agent fails to read etcd's files, with an error that can be about their content.

@@ -2,16 +2,18 @@ package advice
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
+	"github.com/quorumd/quorumd/agent/policy/internal/restart"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 	"github.com/quorumd/quorumd/agent/shell"
 )
@@ -20,7 +22,8 @@ import (
 
 // OwnFault returns the most urgent fault of this node, or zero. The parameter s describes the cluster.
 func (a *Adviser) OwnFault(s model.Summary) model.Fault {
-	f := cmp.Or(a.dataFault(s), quotaFault(a.Pass), a.memberFault(s), changeFault(a.Pass), a.updateFault(s))
+	// A low quota comes before the advice for a full database, which would be to delete etcd's history.
+	f := cmp.Or(a.dataFault(s), runsWithChange(a.Pass, model.BlocksData, restart.LowQuota(a.Pass)), a.memberFault(s), changeFault(a.Pass), a.updateFault(s))
 	if f.Urgency != model.NoFault {
 		f.Step = f.Step.On(a.View.Self.Instance)
 	}
@@ -30,54 +33,60 @@ func (a *Adviser) OwnFault(s model.Summary) model.Fault {
 	return f
 }
 
+// fault returns a declared fault of this node.
+func fault(p *know.Pass, u model.Urgency, of *problem.Problem, values ...say.Text) model.Fault {
+	values = append(values, say.Node(p.View.Self.Instance))
+	cause := of.Cause.With(values...)
+	return model.Fault{Urgency: u, Reason: model.Reason(of.Reason), Cause: cause.String(), Words: cause, Step: p.Config.Advise(of.Step, values...)}
+}
+
+// explained returns a fault with the verdict's reason and remedy, or with the steps that quorumd explain has for it.
+func explained(p *know.Pass, u model.Urgency, effect *problem.Problem, why model.Verdict) model.Fault {
+	f := fault(p, u, effect, say.Reason(why.Reason), say.Detail(why.Detail), model.Explain(why.Reason).Value())
+	f.Reason, f.Step = why.Reason, cmp.Or(why.Remedy, f.Step)
+	return f
+}
+
 // dataFault returns what keeps this node's etcd from its data.
 func (a *Adviser) dataFault(s model.Summary) model.Fault {
 	if s.Healthy == 0 && a.Lasts("no voter is healthy", ARestart) {
 		if why, copied := fence.CopiedTag(a.Pass, a.View.Data.Value.Cluster); copied {
-			return explained(model.BlocksData, "no recovery begins", why)
+			return explained(a.Pass, model.BlocksData, problem.NoRecovery, why)
 		}
 	}
-	f, recovery := model.Fault{Urgency: model.BlocksData}, a.Election().Recovery
-	switch start := a.View.Outcomes[model.StartEtcd{}.Key()]; {
-	case a.WrongStart() != nil:
-		f.Reason, f.Cause = model.WrongEtcd, a.WrongStartText()+", so the agent keeps it stopped"
-		f.Step = model.Decide("Correct etcd's unit on this node, so that etcd gets quorumd's settings and data directory. Then allow the next start with the steps in", model.Explain(f.Reason))
-	case a.Unmounted():
-		mount := a.View.Data.Value.Unmounted
-		f.Reason, f.Cause = model.AwaitMount, "etcd's data on this node is behind "+mount+", which is not mounted"
-		f.Step = model.Decide("Mount "+mount+" on this node. If you have moved etcd's data on purpose, follow the steps in", model.Explain(f.Reason))
-	case recovery.Fails && a.CanRecover():
-		f.Reason, f.Cause, f.Step = model.QuorumLost, recovery.Text, a.RecoveryStep()
-	case a.IsWrong(a.Own) && s.Healthy > 0 && staysOutOfService(a.Pass):
-		f.Reason, f.Cause = model.DataDiffers, "the data of this node is wrong, and this node would not join again, because its target state is "+string(a.View.Lifecycle.Value)
-		f.Step = model.Decide("Put this instance back in service in its group, or terminate this instance", model.Command{})
-	case s.Healthy == 0 && a.hangsWithoutRestart():
-		f.Reason, f.Cause = model.EtcdUnresponsive, "etcd on this node does not respond, and the agent does not restart it "+whyNoRestart(a.Pass)
-		f.Step = model.Run("Run on this node", model.CmdRestartUnit.With(a.Config.EtcdUnitName()))
-	case s.Healthy == 0 && withholdsData(a.Pass) && a.Lasts("the data is withheld", AMoment):
-		f.Reason, f.Cause = model.QuorumLost, "this node has the data of another instance's member, and no node has a member with data"
+	blocks := func(of *problem.Problem, values ...say.Text) model.Fault {
+		return fault(a.Pass, model.BlocksData, of, values...)
+	}
+	recovers := func(f model.Fault) model.Fault {
 		f.Step = a.RecoveryStep()
-	case UnitFault(a.Pass).Urgency != model.NoFault: // its log says more than the next two cases
-		return model.Fault{}
-	case filesUnreadable(a.Pass) && !readsDamage(a.Pass):
-		if !a.Lasts("the data cannot be read", AMoment) { // a busy systemd responds late
-			return model.Fault{}
-		}
-		f.Reason, f.Cause = model.DataDirUnavailable, "the agent cannot read etcd's data on this node ("+a.View.Data.Err+")"
-		f.Step = model.Decide("Correct this error. To read the agent's log, run on this node", agentJournal)
-	case filesUnreadable(a.Pass):
-		f.Reason, f.Cause = model.DataDirUnavailable, "the agent cannot read etcd's data on this node ("+a.View.Data.Err+")"
-		f.Step = model.Decide("Correct this error. If etcd's files are damaged, archive them and join again. Run on this node", model.CmdRejoin.With())
-		if !a.HasList {
-			f.Step = model.Decide("Correct this error. "+giveUpFiles(a.Pass), model.Command{})
-		}
-	case startFails(a.Pass, start):
-		f.Reason, f.Cause = model.StartingEtcd, "the agent cannot start etcd on this node ("+start.LastErr+")"
-		f.Step = model.Decide("Correct this error, and the agent starts etcd. To read the agent's log, run on this node", agentJournal)
-	default:
-		return model.Fault{}
+		return f
 	}
-	return f
+	switch start, recovery := a.View.Outcomes[model.StartEtcd{}.Key()], a.Election().Recovery; {
+	case a.WrongStart() != nil:
+		return blocks(problem.WrongEtcd, say.Detail(a.WrongStartText()))
+	case a.Unmounted():
+		return blocks(problem.DataNotMounted, say.File(a.View.Data.Value.Unmounted))
+	case recovery.Fails && a.CanRecover():
+		return recovers(blocks(problem.Recovering, say.Detail(recovery.Text)))
+	case a.IsWrong(a.Own) && s.Healthy > 0 && staysOutOfService(a.Pass):
+		return blocks(problem.WrongInStandby, say.Name(a.View.Lifecycle.Value))
+	case s.Healthy == 0 && a.hangsWithoutRestart():
+		return blocks(whyNoRestart(a.Pass))
+	case s.Healthy == 0 && withholdsData(a.Pass) && a.Lasts("the data is withheld", AMoment):
+		return recovers(blocks(problem.DataWithheld))
+	case UnitFault(a.Pass).Urgency != model.NoFault: // its log says more than the next cases
+	case filesUnreadable(a.Pass) && !readsDamage(a.Pass):
+		if a.Lasts("the data cannot be read", AMoment) { // a busy systemd responds late
+			return blocks(problem.DataUnreadable, say.Error(a.View.Data.Err))
+		}
+	case filesUnreadable(a.Pass) && a.HasList:
+		return blocks(problem.DataDamaged, say.Error(a.View.Data.Err))
+	case filesUnreadable(a.Pass):
+		return blocks(problem.LastDataDamaged, say.Error(a.View.Data.Err), ownFiles(a.Pass))
+	case startFails(a.Pass, start):
+		return blocks(problem.StartFails, say.Error(start.LastErr))
+	}
+	return model.Fault{}
 }
 
 // staysOutOfService reports whether this node is neither in service nor leaving, for example in standby.
@@ -88,21 +97,21 @@ func staysOutOfService(p *know.Pass) bool {
 
 // hangsWithoutRestart reports whether this node's etcd has hung for long, and the agent leaves it alone.
 func (a *Adviser) hangsWithoutRestart() bool {
-	return whyNoRestart(a.Pass) != "" && ownEtcdHangs(a.Pass) && a.Lasts("etcd hangs", ARestart)
+	return whyNoRestart(a.Pass) != nil && ownEtcdHangs(a.Pass) && a.Lasts("etcd hangs", ARestart)
 }
 
-// whyNoRestart returns why the agent leaves a hung etcd alone while no voter is healthy, or "" if it does not.
+// whyNoRestart returns why the agent leaves a hung etcd alone while no voter is healthy, or nil if it does not.
 // A member does not respond during its own defragmentation, so that is no fault.
-func whyNoRestart(p *know.Pass) string {
+func whyNoRestart(p *know.Pass) *problem.Problem {
 	switch reason := p.Diagnosis.Reason; {
 	case p.Record().Terminating != nil:
-		return "on a leaving node"
+		return problem.HangsWhileLeaving
 	case reason == model.CorruptAlarm, reason == model.NoSpaceAlarm && !p.State.Space.Report.Turn:
-		return "during an alarm"
+		return problem.HangsDuringAlarm
 	case reason == model.QuorumLost: // the list of a hung member can be old, so the quorum is possibly not lost
-		return "while the quorum seems lost"
+		return problem.HangsWithoutQuorum
 	}
-	return ""
+	return nil
 }
 
 // withholdsData reports whether a returned volume on this node possibly has the last data of the cluster, but takes
@@ -146,19 +155,19 @@ func (a *Adviser) memberFault(s model.Summary) model.Fault {
 		return f
 	}
 	if question != nil && question.Local {
-		return model.Fault{Urgency: model.BlocksMember, Reason: question.Reason, Cause: question.Cause, Step: question.NextStep}
+		return model.Fault{Urgency: model.BlocksMember, Reason: question.Reason, Cause: question.Cause, Words: question.Diagnosis, Step: question.NextStep}
 	}
 	if why, disagree := ListsDisagree(a.Pass); disagree && a.Lasts(string(why.Reason), AMoment) {
-		return explained(model.BlocksMember, "this node changes no member", why)
+		return explained(a.Pass, model.BlocksMember, problem.ChangesNoMember, why)
 	}
 	switch ver := a.Verdicts[model.ConcernCluster]; ver.Reason {
 	case model.TagConflict:
 		if a.Lasts("cluster: "+string(ver.Reason), AMoment) { // AWS shows a corrected tag sooner
-			return explained(model.BlocksMember, "members cannot be replaced", ver)
+			return explained(a.Pass, model.BlocksMember, problem.NoReplacements, ver)
 		}
 	case model.LeaderTooOld, model.TerminatedMemberResponds:
 		if a.Lasts("cluster: "+string(ver.Reason), waits.JoinsWithin) {
-			return explained(model.BlocksMember, "members cannot be replaced", ver)
+			return explained(a.Pass, model.BlocksMember, problem.NoReplacements, ver)
 		}
 	}
 	return cmp.Or(a.leaveFault(s), a.joinFault(s))
@@ -171,7 +180,7 @@ func (a *Adviser) etcdFault() model.Fault {
 	if waitsForData := join == model.DataDiffers || join == model.CorruptAlarm; waitsForData && a.Record().Member == 0 {
 		return model.Fault{}
 	}
-	return cmp.Or(failsWithChange(a.Pass), UnitFault(a.Pass), suspectFault(a.Pass))
+	return cmp.Or(failsWithChange(a.Pass), UnitFault(a.Pass), runsWithChange(a.Pass, model.BlocksMember, restart.Suspicion(a.Pass)))
 }
 
 // ListsDisagree returns a problem with the lists or the fences that more time does not solve.
@@ -199,8 +208,7 @@ func (a *Adviser) leaveFault(s model.Summary) model.Fault {
 	if !isStuck || !a.Lasts("this node does not leave", waits.JoinsWithin) {
 		return model.Fault{}
 	}
-	return model.Fault{Urgency: model.BlocksMember, Reason: ver.Reason, Cause: "this node does not leave, because it has data of the other cluster " + a.ID.Cluster.String(),
-		Step: model.Decide("If that cluster no longer exists, and nobody needs its data, terminate this instance in EC2", model.Command{})}
+	return fault(a.Pass, model.BlocksMember, problem.DoesNotLeave, say.ID(a.ID.Cluster))
 }
 
 // UnitFault returns the fault of a unit that keeps this node's etcd down. A failing download comes
@@ -209,35 +217,33 @@ func UnitFault(p *know.Pass) model.Fault {
 	switch u := p.View.Unit; {
 	case !u.Known():
 	case u.Value.Download.Failing && p.View.Data.Value.Empty:
-		return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnEtcdImageFailing, Cause: "this node cannot download etcd's image",
-			Step: model.Decide("Check the image's name, and that this node reaches the registry. To read the error, run on this node", model.CmdJournal.With("quorumd-etcd-image"))}
+		return fault(p, model.BlocksMember, problem.EtcdImageFailing)
 	case u.Value.Failure != "":
-		why, do := whyUnitFails(p)
-		return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnEtcdFailing, Cause: "etcd's unit keeps failing on this node (" + why + ")",
-			Step: model.Decide(do+". To read etcd's log, run on this node", EtcdJournal(p))}
+		found, why := whyUnitFails(p)
+		return fault(p, model.BlocksMember, found, why, ownFiles(p))
 	}
 	return model.Fault{}
 }
 
 // whyUnitFails returns what is known about the failures of etcd's unit, and what to do. It speaks of damaged
 // files only if etcd has said so, or the agent cannot read them.
-func whyUnitFails(p *know.Pass) (why, do string) {
+func whyUnitFails(p *know.Pass) (_ *problem.Problem, why say.Text) {
 	exit := p.View.Vitals.Value.Exits.Last
 	exit.Status = p.View.Unit.Value.Failure
-	why, do = ExitText(exit), "Correct the error, and etcd starts again"
+	why = ExitText(exit)
 	switch mayBeDamaged := exit.Cause == model.ExitDamagedFiles || readsDamage(p); {
 	case mayBeDamaged && hasSpareVoter(p):
-		return why, do + ". If etcd's files are damaged, run " + model.RejoinCommand + " on this node"
+		return problem.FailsWithDamage, why
 	case mayBeDamaged && !p.HasList && !p.HasNoData():
-		return why, do + ". " + giveUpFiles(p)
+		return problem.FailsWithLastData, why
 	case p.View.Data.Value.LowSpace != "":
-		return why + ", and " + p.View.Data.Value.LowSpace, "Free space on that disk, but delete none of etcd's files"
-	case exit.Cause == model.ExitUnknown && proxyCause(p) != "":
-		return why + ", and " + proxyCause(p), exemptPeers
+		return problem.FailsWithoutSpace, problem.And.With(why, say.Detail(p.View.Data.Value.LowSpace))
+	case exit.Cause == model.ExitUnknown && p.View.PeerProxy != "":
+		return problem.FailsWithProxy, problem.And.With(why, problem.Proxy.With(say.Name(p.View.PeerProxy)))
 	case exit.Cause == model.ExitUnknown && strings.HasPrefix(exit.Status, "exit status"):
-		return why, "The cause is unknown to the agent. " + do
+		return problem.FailsUnexplained, why
 	}
-	return why, do
+	return problem.UnitKeepsFailing, why
 }
 
 // archiveFault returns the fault of a node that cannot join, because it cannot move its old data away.
@@ -246,33 +252,25 @@ func archiveFault(p *know.Pass) model.Fault {
 	if r.Failures < know.LastingFailures || p.Now.Sub(r.Ended) > time.Minute {
 		return model.Fault{}
 	}
-	return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnActionFailing, Cause: "the agent cannot archive etcd's data on this node (" + r.LastErr + ")",
-		Step: model.Decide("Repair or replace that disk, and this node joins again. To read the agent's log, run on this node", agentJournal)}
+	return fault(p, model.BlocksMember, problem.ArchiveFails, say.Error(r.LastErr))
 }
 
 // localTrouble returns a trouble of another node that only this node can see, so that the other nodes show it, too.
 func localTrouble(p *know.Pass) model.Fault {
 	for _, t := range p.Troubles {
 		if t.Local && !slices.Contains(p.Config.AcceptedWarnings, string(t.Reason)) {
-			return model.Fault{Urgency: model.BlocksUpdates, Reason: t.Reason, Cause: t.Cause, Step: t.Step}
+			return model.Fault{Urgency: model.BlocksUpdates, Reason: t.Reason, Cause: t.Cause.String(), Words: t.Cause, Step: t.Step}
 		}
 	}
 	return model.Fault{}
 }
 
-// giveUpFiles returns the advice for damaged files if there is no quorum, which quorumd rejoin would need. Without
-// its files, the voter counts as lost, and the advice leads to the data that is left.
-func giveUpFiles(p *know.Pass) string {
-	return GiveUpFiles("this node", p.View.Data.Value.Dir)
-}
-
-// GiveUpFiles returns that advice for any node. dir is its data directory, or "" if that is unknown.
-func GiveUpFiles(node, dir string) string {
-	files := "the directory member out of etcd's data directory"
-	if dir != "" {
-		files = shell.Quote(strings.TrimSuffix(dir, "/") + "/member")
+// ownFiles returns the path of etcd's files on this node.
+func ownFiles(p *know.Pass) say.Text {
+	if dir := p.View.Data.Value.Dir; dir != "" {
+		return say.File(shell.Quote(strings.TrimSuffix(dir, "/") + "/member"))
 	}
-	return "If etcd's files on " + node + " are damaged, stop etcd, move " + files + " to a safe place, and run quorumd status again"
+	return say.File(problem.UnknownFiles)
 }
 
 // joinFault returns why this node does not join a cluster whose voters are all healthy. Some reasons never
@@ -295,7 +293,7 @@ func (a *Adviser) joinFault(s model.Summary) model.Fault {
 			return model.Fault{}
 		}
 	}
-	return explained(model.BlocksMember, "this node does not join", ver)
+	return explained(a.Pass, model.BlocksMember, problem.DoesNotJoin, ver)
 }
 
 // failsToJoin reports whether this node has waited for one reason for longer than a join takes, although all
@@ -317,8 +315,7 @@ func (a *Adviser) updateFault(s model.Summary) model.Fault {
 		if !a.View.Lock.Value.Pause.Until.IsZero() {
 			return model.Fault{}
 		}
-		return model.Fault{Urgency: model.BlocksUpdates, Reason: ver.Reason, Cause: "this node must reboot, and " + ver.Detail,
-			Step: model.Decide("When the cause of the pause is over, run", model.CmdResumeReboots.With())}
+		return fault(a.Pass, model.BlocksUpdates, problem.RebootsPaused, say.Detail(ver.Detail))
 	case model.Idle, model.Blocked, model.InstanceTerminating, model.AwaitLock, model.VotersDisconnected, // there is nothing to do, or the cause is elsewhere
 		model.RebootsDisabled, model.DateExcluded, model.AwaitWindow, model.UsersLoggedIn, model.PauseAfterReboot, model.LockHeldByOperator: // an operator wants this
 		return model.Fault{}
@@ -327,13 +324,7 @@ func (a *Adviser) updateFault(s model.Summary) model.Fault {
 			return model.Fault{}
 		}
 	}
-	return explained(model.BlocksUpdates, "the maintenance of this node is blocked", ver)
-}
-
-// explained returns a fault with the verdict's remedy, or with the steps that quorumd explain has for its reason.
-func explained(u model.Urgency, effect string, why model.Verdict) model.Fault {
-	return model.Fault{Urgency: u, Reason: why.Reason, Cause: fmt.Sprintf("%s (%s)", effect, strings.TrimSuffix(string(why.Reason)+": "+why.Detail, ": ")),
-		Step: cmp.Or(why.Remedy, model.Decide("Correct this, with the steps in", model.Explain(why.Reason)))}
+	return explained(a.Pass, model.BlocksUpdates, problem.MaintenanceBlocked, ver)
 }
 
 // ownEtcdHangs reports whether this node's etcd runs, and responds on none of its ports. It needs no member list.

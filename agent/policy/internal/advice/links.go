@@ -1,11 +1,11 @@
 package advice
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -57,20 +57,15 @@ func lastingCuts(p *know.Pass, d time.Duration) know.Cuts {
 	return slices.DeleteFunc(p.Cuts(), func(l model.Link) bool { return !p.Reached(p.State.Links.CutSince[l].Add(d)) })
 }
 
-// urlFix describes a wrong peer URL, and has the command that corrects it on this node.
-type urlFix struct {
-	cause   string
-	command model.Command
-}
-
-// fixOf returns false unless a member's peer URL has been wrong for some time, and a voter serves.
-func fixOf(p *know.Pass, m model.Member) (urlFix, bool) {
+// fixOf returns the values of a wrong peer URL, with the command that corrects it on this node. It returns false unless
+// a member's peer URL has been wrong for some time, and a voter serves.
+func fixOf(p *know.Pass, m model.Member) ([]say.Text, bool) {
 	w, wrong := wrongPeerURL(p, m)
 	if !wrong || !p.Reached(p.State.Links.WrongURLSince[m.ID].Add(linkShownAfter)) {
-		return urlFix{}, false
+		return nil, false
 	}
 	command, serves := p.Etcdctl(model.UpdateMember(m.ID, w.Correct))
-	return urlFix{fmt.Sprintf("the peer URL %s of %s does not lead to that node", w.Listed, p.MemberName(m.ID)), command}, serves
+	return []say.Text{say.Name(w.Listed), say.Node(p.MemberName(m.ID)), command.Value()}, serves
 }
 
 // LinkFault is a lasting fault of the connections between the members. Agents do not end it.
@@ -78,32 +73,30 @@ type LinkFault struct {
 	// MayFail is how many of the healthy voters can fail, so that a quorum of the others still reach each other.
 	MayFail int
 	Reason  model.Reason
-	Cause   string
+	Cause   say.Text
 	Step    model.NextStep
 }
 
 // FindLinkFault returns zero if no wrong peer URL and no cut between healthy voters is known.
 func FindLinkFault(p *know.Pass) LinkFault {
 	var f LinkFault
-	var causes []string
 	cuts := lastingCuts(p, linkShownAfter)
 	if len(cuts) > 0 {
-		causes = append(causes, p.DescribeCuts(cuts))
-		f.Reason, f.Step = model.VotersDisconnected, stepForCut(p, cuts[0])
+		f.Reason, f.Cause, f.Step = model.VotersDisconnected, p.DescribeCuts(cuts), stepForCut(p, cuts[0])
 	}
 	for _, m := range p.List.Members {
 		fix, wrong := fixOf(p, m)
 		if !wrong {
 			continue
 		}
-		if causes = append(causes, fix.cause); f.Step.Kind != model.StepRun {
-			f.Reason, f.Step = model.WarnPeerURLWrong, model.Run("Correct the peer URL of "+p.MemberName(m.ID)+". Run as root on this node", fix.command)
+		f.Cause = say.Join(f.Cause, problem.PeerURLWrong.Cause.With(fix...))
+		if f.Step.Kind != model.StepRun {
+			f.Reason, f.Step = model.WarnPeerURLWrong, p.Config.Advise(problem.CorrectURL, fix...)
 		}
 	}
-	if len(causes) == 0 {
-		return LinkFault{}
+	if f.Cause.IsEmpty() {
+		return f
 	}
-	f.Cause = strings.Join(causes, "; ")
 	f.MayFail = max(0, p.Connected(cuts)-model.Quorum(len(p.List.Voters())))
 	return f
 }
@@ -113,28 +106,30 @@ func stepForCut(p *know.Pass, cut model.Link) model.NextStep {
 	a, _ := p.List.Find(cut.A)
 	b, _ := p.List.Find(cut.B)
 	first, second := p.List.Instance(a), p.List.Instance(b)
-	do := "The cause is unknown. Check the peer certificates of %[1]s and %s, and what lies between them. To read etcd's error, run on %[1]s"
+	step := problem.FindCut
 	blocksPort := func(t know.Trouble) bool {
-		return t.Kind == know.PeerPortBlocked && (slices.Contains(t.Nodes, first) || slices.Contains(t.Nodes, second))
+		return t.Kind == problem.PeerPortBlocked && (slices.Contains(t.Nodes, first) || slices.Contains(t.Nodes, second))
 	}
 	if slices.ContainsFunc(p.Troubles, blocksPort) {
-		do = "Allow connections to etcd's peer port between %[1]s and %s. To read the error, run on %[1]s"
+		step = problem.OpenCut
 	}
-	if cause := proxyCause(p); cause != "" && (cut.A == p.Own || cut.B == p.Own) {
-		return model.Decide("On this node, "+cause+". "+exemptPeers+". For details, run", model.Explain(model.WarnPeerProxy))
+	if p.View.PeerProxy != "" && (cut.A == p.Own || cut.B == p.Own) {
+		return p.Config.Advise(problem.BypassProxy, say.Name(p.View.PeerProxy))
 	}
-	return model.Decide(fmt.Sprintf(do, p.MemberName(cut.A), p.MemberName(cut.B)), EtcdJournal(p)).On(first)
+	return p.Config.Advise(step, say.Node(p.MemberName(cut.A)), say.Node(p.MemberName(cut.B))).On(first)
 }
 
 // LinkWarnings warns about lasting cuts, and about a wrong peer URL or a proxy of this node's member.
-func LinkWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
-	proxyWarning(p, warn)
+func LinkWarnings(p *know.Pass, w *know.Warnings) {
+	if p.View.PeerProxy != "" {
+		w.Add(problem.PeerProxy, say.Name(p.View.PeerProxy))
+	}
 	if cuts := lastingCuts(p, cutWarnsAfter); len(cuts) > 0 {
-		warn(string(model.VotersDisconnected), "%s; for the next step, run: quorumd status", p.DescribeCuts(cuts))
+		w.Add(problem.VotersDisconnected, p.DescribeCuts(cuts))
 	}
 	if me, listed := p.List.Find(p.Own); listed {
 		if fix, wrong := fixOf(p, me); wrong {
-			warn(model.WarnPeerURLWrong, "%s; run as root on this node: %s", fix.cause, fix.command)
+			w.Add(problem.PeerURLWrong, fix...)
 		}
 	}
 }

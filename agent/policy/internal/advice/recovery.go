@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -14,25 +16,24 @@ func (a *Adviser) RecoveryStep() model.NextStep {
 	self, step := a.View.Self.Instance, a.Election().Recovery
 	switch r := a.Record().Recovery; {
 	case !a.CanRecover():
-		return model.Decide("To take part in the recovery, set recover.survivors to ask in quorumd.yaml. Then run on this node", model.CmdRestartUnit.With("quorumd")).On(self)
+		return a.Advise(problem.EnableRecovery).On(self)
 	case step.Fails:
-		readLog := model.Decide("The recovery does not advance, so correct the error shown above. To read the agent's log, run on this node", agentJournal)
-		return cmp.Or(a.Election().Remedy, readLog.On(self))
+		return cmp.Or(a.Election().Remedy, a.Advise(problem.CorrectRecovery).On(self))
 	case r.Open() && r.Snapshot.Name != "":
-		return a.Wait("Wait until this node has restored the backup", ACopy, Stalled("the restore does not end", self))
+		return a.Wait(a.Advise(problem.AwaitRestore), ACopy, a.Stalled(problem.RestoreStalls, string(self), self))
 	case step.Undecided:
-		return model.Decide("Decide whether to continue with the data that is left. To continue, run on this node", AllowRecovery).On(self)
+		return a.Advise(problem.AllowHere).On(self)
 	case mayNeedTermination(a.Pass):
-		return cmp.Or(UnknownVoterStep(a.Pass), model.Decide("Terminate instances that cannot return. The agents then continue with the data that is left", model.Explain(model.QuorumLost)))
+		return cmp.Or(UnknownVoterStep(a.Pass), a.Advise(problem.TerminateTheLost))
 	}
 	if node, needed := decidingSurvivor(a.Pass); needed && a.Lasts("a voter has lost its data", AMoment) {
-		return model.Decide("Decide whether to continue with the data that is left. To continue, run on "+string(node), AllowRecovery).On(node)
+		return a.Advise(problem.AllowThere, say.Node(node)).On(node)
 	}
 	limit := ARestart
 	if a.Record().Recovery.UnderWay() {
 		limit = ACopy
 	}
-	return a.Wait("Wait, because the agents continue with the data that is left", limit, Stalled("the recovery does not end", ""))
+	return a.Wait(a.Advise(problem.Recovering.Step), limit, a.Advise(problem.RecoveryStalls))
 }
 
 // mayNeedTermination reports whether another voter's agent does not respond although its instance
@@ -56,9 +57,6 @@ func decidingSurvivor(p *know.Pass) (model.InstanceID, bool) {
 	return all[i].Instance, true
 }
 
-// AllowRecovery is the command with which an operator lets a recovery begin.
-var AllowRecovery = model.CmdRecover.With("--yes")
-
 // UnknownVoterStep returns the advice for a silent voter that belongs to no known node, or zero if there is none.
 // Nothing can prove that such a voter is lost. So an operator starts it if it completes the quorum, and abandons
 // it if not.
@@ -74,10 +72,9 @@ func UnknownVoterStep(p *know.Pass) model.NextStep {
 	if urls == nil {
 		return model.NextStep{}
 	}
-	unknown := "The voter at " + strings.Join(urls, " and at ") + " belongs to no known node"
+	at := say.Name(strings.Join(urls, " and at "))
 	if len(left) < model.Quorum(len(all)) || !p.State.LostSince.IsZero() {
-		return model.Decide(unknown+", so no recovery begins. Make sure that no etcd runs there. To continue without it, run on this node",
-			model.CmdRecover.With("--yes", "--abandon", strings.Join(names, ","))).On(p.View.Self.Instance)
+		return p.Config.Advise(problem.AbandonUnknown, at, model.CmdRecover.With("--yes", "--abandon", strings.Join(names, ",")).Value()).On(p.View.Self.Instance)
 	}
-	return model.Decide("Check the other machines. "+unknown+": if it was added by hand, start it, with the steps in", model.Explain(model.MemberUnhealthy))
+	return p.Config.Advise(problem.StartUnknownVoter, at)
 }

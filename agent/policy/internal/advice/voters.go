@@ -1,10 +1,10 @@
 package advice
 
 import (
-	"fmt"
-	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
@@ -29,49 +29,44 @@ func Voters(p *know.Pass) []know.MemberReport {
 // UnstableVoter is a voter that keeps crashing. cause names it, and says that.
 type UnstableVoter struct {
 	know.MemberReport
-	cause string
+	cause say.Text
 }
 
 // UnstableVoters returns the voters that keep crashing.
 func UnstableVoters(p *know.Pass) (out []UnstableVoter) {
 	for _, v := range Voters(p) {
 		if m, listed := p.List.Find(v.Member); listed && disrupt.IsUnstable(p, m) {
-			out = append(out, UnstableVoter{v, fmt.Sprintf("etcd on %s keeps crashing (%d times%s)", v.Name(), disrupt.Crashes(p, m), lastExit(p, v))})
+			out = append(out, UnstableVoter{v, problem.VoterKeepsCrashing.Cause.With(say.Node(v.Name()), say.Count(disrupt.Crashes(p, m)), ExitText(lastExit(p, v)))})
 		}
 	}
 	return out
 }
 
-// lastExit returns why a voter's etcd has last ended, after a comma, or "" if its agent does not report that.
-func lastExit(p *know.Pass, v know.MemberReport) string {
-	var exit model.Exit
+// lastExit returns why a voter's etcd has last ended, or zero if its agent does not report that.
+func lastExit(p *know.Pass, v know.MemberReport) (exit model.Exit) {
 	if r := p.View.Peers[v.Instance].Value.Vitals; v.Member == p.Own {
 		exit = p.View.Vitals.Value.Exits.Last
 	} else if r != nil {
 		exit = r.Exits.Last
 	}
-	return strings.TrimSuffix(", "+ExitText(exit), ", ")
+	return exit
 }
-
-// UntilStable says when the agents trust an unstable voter again.
-var UntilStable = "counts as healthy when it has run for " + waits.Stable.String()
 
 // UnstableWarning warns about voters that keep crashing. It has the same name during a crash and between two
 // crashes, so that an alert can fire.
-func UnstableWarning(p *know.Pass, warn func(name, format string, args ...any)) {
+func UnstableWarning(p *know.Pass, w *know.Warnings) {
 	if all := UnstableVoters(p); len(all) > 0 {
-		warn(string(model.MemberUnstable), "%s, so the other nodes do not reboot; a member %s; to read etcd's log, run on %s: %s",
-			CausesOf(all), UntilStable, all[0].Name(), EtcdJournal(p))
+		w.Add(problem.MemberUnstable, CausesOf(all), say.Node(all[0].Name()))
 	}
 }
 
 // CausesOf says of each of these voters that it keeps crashing.
-func CausesOf(all []UnstableVoter) string {
-	var causes []model.Statement
+func CausesOf(all []UnstableVoter) say.Text {
+	var causes []say.Statement
 	for _, v := range all {
-		causes = append(causes, model.Statement{Node: v.Instance, Text: v.cause})
+		causes = append(causes, say.Statement{Node: string(v.Instance), Text: v.cause})
 	}
-	return model.SayOnce(causes, "; ")
+	return say.Join(say.Merge(causes)...)
 }
 
 // HeldLong returns how long a node has held the lock, and whether that is unusual. The age can be wrong,

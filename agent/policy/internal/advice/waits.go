@@ -1,9 +1,12 @@
 package advice
 
 import (
+	"cmp"
 	"maps"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -50,17 +53,19 @@ func (a *Adviser) Lasts(condition string, limit time.Duration) bool {
 	return is
 }
 
-// Wait returns the advice to wait while that has lasted for less than a limit, and the next step after it.
-func (a *Adviser) Wait(do string, limit time.Duration, next model.NextStep) model.NextStep {
-	return a.WaitFor(do, do, limit, next)
+// Wait returns a wait while that has lasted for less than a limit, and the next step after it.
+func (a *Adviser) Wait(wait model.NextStep, limit time.Duration, next model.NextStep) model.NextStep {
+	return a.WaitFor(wait.Do, wait, limit, next)
 }
 
-// WaitFor is like Wait, for a condition that has several texts, or a text that does not show its progress.
-func (a *Adviser) WaitFor(condition, do string, limit time.Duration, next model.NextStep) model.NextStep {
-	if until, late := a.overdue(condition, limit); !late {
-		return model.Wait(do, until)
+// WaitFor is like Wait, for a condition that has several steps, or a step that does not show its progress.
+func (a *Adviser) WaitFor(condition string, wait model.NextStep, limit time.Duration, next model.NextStep) model.NextStep {
+	until, late := a.overdue(condition, limit)
+	if late {
+		return next
 	}
-	return next
+	wait.Until = until
+	return wait
 }
 
 // NextSpans returns the conditions to keep for the next decision.
@@ -78,26 +83,17 @@ func (a *Adviser) NextSpans() map[string]model.Span {
 	return all
 }
 
-// Stalled returns the advice for work of the agents that has not ended in time. The parameter node names
-// the node that does this work, or is empty.
-func Stalled(what string, node model.InstanceID) model.NextStep {
-	where := "each node"
-	if node != "" {
-		where = string(node)
-	}
-	return model.Decide("Find out why "+what+". To see what the agent waits for, run on "+where, ShowWaits).On(node)
+// Stalled returns the step for the work of a member that has not ended in time. The parameter node is the node that
+// does this work, or empty.
+func (a *Adviser) Stalled(s *problem.Step, member string, node model.InstanceID) model.NextStep {
+	return a.Advise(s, say.Node(member), say.Node(cmp.Or(node, "each node"))).On(node)
 }
-
-// EtcdJournal returns the command that shows etcd's log.
-func EtcdJournal(p *know.Pass) model.Command { return p.Config.EtcdLog() }
 
 // Etcdctl returns a command of etcdctl that works on this node.
-func Etcdctl(p *know.Pass, c model.Command) model.Command {
+func Etcdctl(p *know.Pass, c model.Command) say.Text {
 	c, _ = p.Etcdctl(c)
-	return c
+	return c.Value()
 }
-
-var agentJournal = model.CmdJournal.With("quorumd")
 
 // ShowWaits is the command that shows what an agent waits for.
 var ShowWaits = model.CmdStatus.With("--verbose")

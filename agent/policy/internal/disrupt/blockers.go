@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -59,7 +60,7 @@ func membersUnsettled(p *know.Pass) (model.Verdict, bool) {
 	case !p.View.Group.Known():
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: p.View.Group.Err}, true
 	case !know.IsFresh(p, model.SourceGroup, p.View.Group, know.LifecycleStale):
-		return model.Verdict{Reason: model.HealthUnknown, Detail: p.Config.Platform.Advice.ReadingGroup.With()}, true
+		return model.Verdict{Reason: model.HealthUnknown, Detail: string(problem.ReadingGroup.On(p.Config.Platform.Words))}, true
 	}
 	if ver, blocked := p.ListProblem(); blocked {
 		return ver, true
@@ -93,7 +94,7 @@ func unhealthyVoters(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	n := len(p.List.Voters())
 	switch ver, small := TooSmall(p); {
 	case n < p.View.Group.Value.Desired:
-		return model.Verdict{Reason: model.VotersMissing, Detail: p.Config.Platform.Advice.Voters(n, p.View.Group.Value.Desired)}, true
+		return model.Verdict{Reason: model.VotersMissing, Detail: p.VoterCount(n, p.View.Group.Value.Desired).String()}, true
 	case small:
 		return ver, true
 	case !know.IsFresh(p, model.SourceMembers, p.View.Members, maxAge):

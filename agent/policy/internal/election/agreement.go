@@ -40,7 +40,7 @@ func propose(p *know.Pass, pl model.RestartPlan, notBefore time.Time) model.Verd
 		}
 	}
 	if at := notBefore.Add(time.Duration(rank) * proposeGap); p.Now.Before(at) {
-		return model.Verdict{Reason: model.NoLeader, Detail: p.Diagnosis.Detail + "; the agent of a voter with a lower id proposes a restart plan first", Recheck: at}
+		return model.Verdict{Reason: model.NoLeader, Detail: p.Diagnosis.Detail.String() + "; the agent of a voter with a lower id proposes a restart plan first", Recheck: at}
 	}
 	pl.Cluster, pl.Proposer, pl.At, pl.Order = p.View.Record.Cluster, p.Own, p.Now, restartOrder(p)
 	ver := joinPlan(p, pl)

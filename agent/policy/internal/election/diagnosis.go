@@ -3,9 +3,10 @@ package election
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -35,11 +36,11 @@ func diagnose(p *know.Pass) know.Diagnosis {
 	case t.In[know.Serving] > 0 || p.ReadRecently():
 		return diagnoseWithLeader(p, t)
 	case t.Own.State == know.NoReport:
-		return know.Diagnosis{Reason: model.LeaderUnknown, Detail: strings.TrimSuffix("this node's etcd was not checked recently: "+p.View.LocalEtcd.Err, ": ")}
+		return know.Diagnosis{Reason: model.LeaderUnknown, Detail: problem.NotChecked.With(say.Error(p.View.LocalEtcd.Err))}
 	case t.In[know.KnowsLeader] >= t.Need && t.In[know.KnowsLeader]-t.Unverified < t.Need:
-		return know.Diagnosis{Reason: model.LeaderUnknown, Detail: leaderName(p) + " leads according to " + t.OutOf(t.In[know.KnowsLeader]) + "; certificates or passwords prevent the check whether it commits writes"}
+		return know.Diagnosis{Reason: model.LeaderUnknown, Detail: problem.LeadsUnverified.With(say.Name(leaderName(p)), t.OutOf(t.In[know.KnowsLeader]))}
 	case t.In[know.KnowsLeader] >= t.Need:
-		return know.Diagnosis{Reason: model.LeaderStalled, Detail: leaderName(p) + " leads according to " + t.OutOf(t.In[know.KnowsLeader]) + ", but commits no writes; etcd elects another leader by itself"}
+		return know.Diagnosis{Reason: model.LeaderStalled, Detail: problem.CommitsNothing.With(say.Name(leaderName(p)), t.OutOf(t.In[know.KnowsLeader]))}
 	}
 	return diagnoseWithoutLeader(p, t)
 }
@@ -49,38 +50,38 @@ func diagnose(p *know.Pass) know.Diagnosis {
 func diagnoseWithoutLeader(p *know.Pass, t know.ReportCounts) know.Diagnosis {
 	switch {
 	case t.In[know.Inconclusive] > 0:
-		return know.Diagnosis{Reason: model.LeaderUnknown, Detail: membersIn(p, know.Inconclusive) + ": certificates, passwords or an unknown response prevent the check for a leader"}
+		return know.Diagnosis{Reason: model.LeaderUnknown, Detail: problem.Inconclusive.With(membersIn(p, know.Inconclusive))}
 	case t.Voters-lostVoters(p) < t.Need:
-		return know.Diagnosis{Reason: model.QuorumLost, Detail: p.Config.Platform.Advice.VotersLost.With(t.OutOf(lostVoters(p)))}
+		return know.Diagnosis{Reason: model.QuorumLost, Detail: problem.VotersLost.On(p.Config.Platform.Words).With(t.OutOf(lostVoters(p)))}
 	case len(t.Corrupt) > 0:
-		return know.Diagnosis{Reason: model.CorruptAlarm, Detail: strings.Join(t.Corrupt, ", ")}
+		return know.Diagnosis{Reason: model.CorruptAlarm, Detail: problem.Alarmed.With(say.Commas(t.Corrupt))}
 	case len(t.NoSpace) > 0:
-		return know.Diagnosis{Reason: model.NoSpaceAlarm, Detail: strings.Join(t.NoSpace, ", ")}
+		return know.Diagnosis{Reason: model.NoSpaceAlarm, Detail: problem.Alarmed.With(say.Commas(t.NoSpace))}
 	case t.Voters-t.In[know.NoReport] < t.Need && len(t.AuthFailed) > 0:
-		return know.Diagnosis{Reason: model.LeaderUnknown, Detail: "certificates prevent requests to the agents of " + strings.Join(t.AuthFailed, ", ")}
+		return know.Diagnosis{Reason: model.LeaderUnknown, Detail: problem.AgentsRefuse.With(say.Commas(t.AuthFailed))}
 	case t.Voters-t.In[know.NoReport] < t.Need:
-		return know.Diagnosis{Reason: model.AgentsUnreachable, Detail: "no report from " + membersIn(p, know.NoReport)}
+		return know.Diagnosis{Reason: model.AgentsUnreachable, Detail: problem.NoReport.With(membersIn(p, know.NoReport))}
 	case t.Vetoes > 0 || !t.Own.IsStuck() || t.Stuck < neededReports(p):
 		return know.Diagnosis{Reason: model.Electing, Detail: stuckVoters(p, t)}
 	case t.Disks < t.Need:
-		return know.Diagnosis{Reason: model.LeaderUnknown, Detail: "the data of only " + t.OutOf(t.Disks) + " can be read"}
+		return know.Diagnosis{Reason: model.LeaderUnknown, Detail: problem.FewDisks.With(t.OutOf(t.Disks))}
 	}
 	return know.Diagnosis{Reason: model.NoLeader, Detail: stuckVoters(p, t), RestartHelps: true}
 }
 
 // stuckVoters describes the voters that know no leader, and names those that cannot say.
-func stuckVoters(p *know.Pass, t know.ReportCounts) string {
-	var parts []string
+func stuckVoters(p *know.Pass, t know.ReportCounts) say.Text {
+	var parts []say.Text
 	if t.In[know.Unresponsive] > 0 {
-		parts = append(parts, "etcd does not respond on "+membersIn(p, know.Unresponsive))
+		parts = append(parts, problem.Unresponsive.With(membersIn(p, know.Unresponsive)))
 	}
 	if t.In[know.Starting] > 0 {
-		parts = append(parts, "etcd is starting or stopped on "+membersIn(p, know.Starting))
+		parts = append(parts, problem.Starting.With(membersIn(p, know.Starting)))
 	}
 	if n := t.In[know.Leaderless]; n > 0 || len(parts) == 0 {
-		parts = append(parts, t.OutOf(n)+" know no leader")
+		parts = append(parts, problem.Leaderless.With(t.OutOf(n)))
 	}
-	return strings.Join(parts, "; ")
+	return say.Join(parts...)
 }
 
 // diagnoseWithLeader returns the diagnosis while there is a leader. Its Reason also shows whether a
@@ -89,11 +90,11 @@ func diagnoseWithLeader(p *know.Pass, t know.ReportCounts) know.Diagnosis {
 	f := know.Diagnosis{Reason: model.HasLeader, HasLeader: true}
 	for _, v := range p.AllReports() {
 		if staleLeader(p, v) {
-			f.Reason, f.Detail = model.LeaderStalled, v.Member.String()+" still reports that it leads, but there is another leader"
+			f.Reason, f.Detail = model.LeaderStalled, problem.StaleLeader.With(say.ID(v.Member))
 		}
 	}
 	if t.Own.State == know.Unresponsive {
-		f.Reason, f.Detail = model.EtcdUnresponsive, "this node's etcd responds on none of its ports"
+		f.Reason, f.Detail = model.EtcdUnresponsive, problem.OwnEtcdHangs.With()
 	}
 	return f
 }
@@ -145,14 +146,14 @@ func leaderName(p *know.Pass) string {
 }
 
 // membersIn returns the instances of all voters in the given state, joined by commas.
-func membersIn(p *know.Pass, e know.MemberState) string {
+func membersIn(p *know.Pass, e know.MemberState) say.Text {
 	var out []string
 	for _, v := range p.AllReports() {
 		if v.State == e {
 			out = append(out, v.Name())
 		}
 	}
-	return strings.Join(out, ", ")
+	return say.Commas(out)
 }
 
 // Track diagnoses etcd, and records when it gained or lost its leader.

@@ -59,7 +59,7 @@ func followDiagnosis(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) mo
 	case e.Open():
 		return followPlan(p, f, e)
 	case !f.RestartHelps:
-		return model.Verdict{Reason: f.Reason, Detail: f.Detail}
+		return model.Verdict{Reason: f.Reason, Detail: f.Detail.String()}
 	}
 	return considerRestart(p, f, e)
 }
@@ -67,7 +67,7 @@ func followDiagnosis(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) mo
 // withLeader returns the verdict while there is a leader. After etcd has had a leader for 10
 // minutes (model.ForceElectionConfig.Cooldown), withLeader resets the saved counts of attempts.
 func withLeader(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) model.Verdict {
-	ver := model.Verdict{Reason: f.Reason, Detail: f.Detail}
+	ver := model.Verdict{Reason: f.Reason, Detail: f.Detail.String()}
 	if release, held := releaseAfterRestart(p); held && (f.Reason != model.EtcdUnresponsive || release.Action != nil) {
 		ver = release
 	} else if f.Reason == model.EtcdUnresponsive {
@@ -107,9 +107,9 @@ func considerRestart(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) mo
 	due := since.Add(cfg.After)
 	switch {
 	case !cfg.Enabled:
-		return model.Verdict{Reason: model.ForceElectionDisabled, Detail: f.Detail}
+		return model.Verdict{Reason: model.ForceElectionDisabled, Detail: f.Detail.String()}
 	case p.Now.Before(due):
-		return model.Verdict{Reason: model.Electing, Detail: f.Detail, Recheck: model.FirstOf(forcedDue(p, e), due)}
+		return model.Verdict{Reason: model.Electing, Detail: f.Detail.String(), Recheck: model.FirstOf(forcedDue(p, e), due)}
 	case spent >= cfg.MaxAttempts:
 		return model.Verdict{Reason: model.AttemptsExhausted, Detail: fmt.Sprintf("%d attempts to force an election have failed", spent), Recheck: forcedDue(p, e)}
 	case e != nil && p.Now.Before(e.Ended.Add(cfg.Cooldown)):
@@ -170,7 +170,7 @@ func Force(p *know.Pass, r model.Request) model.Verdict {
 		return model.Verdict{Reason: model.RequestAccepted, Action: model.AnswerRequest{ID: r.ID, OK: true,
 			Answer: fmt.Sprintf("attempt %d, round %d is under way: quorumd status shows each member's step", e.Plan.Attempt, e.Plan.Round)}}
 	case !f.RestartHelps:
-		return refuse(f.Reason, f.Detail)
+		return refuse(f.Reason, f.Detail.String())
 	}
 	spent, due := e.AttemptCount(), p.State.Leader.NoLeaderSince.Add(forcedAfter)
 	if e != nil {

@@ -101,7 +101,7 @@ func oneByOne(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt, agreed, r
 	case e.Step == model.StepAgreed && st.Turn < me:
 		return wait(model.AwaitTurn, fmt.Sprintf("member %s restarts first", e.Plan.Order[st.Turn]))
 	case e.Step == model.StepAgreed && st.Turn == me && !restartHelps:
-		return wait(model.Electing, f.Detail)
+		return wait(model.Electing, f.Detail.String())
 	case e.Step == model.StepAgreed && st.Turn == me:
 		return saveStep(p, e, model.StepInProgress, model.RestartingEtcd, e.Plan.ID())
 	case e.Step == model.StepInProgress:
@@ -109,7 +109,7 @@ func oneByOne(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt, agreed, r
 	case st.Turn == len(e.Plan.Order) && f.RestartHelps:
 		return propose(p, model.RestartPlan{Attempt: e.Plan.Attempt, Round: model.AllAtOnce, Forced: e.Plan.Forced}, st.OverSince)
 	}
-	return wait(model.AwaitLeader, f.Detail)
+	return wait(model.AwaitLeader, f.Detail.String())
 }
 
 // restartInTurn returns the next step of a node whose turn it is. The node saves a snapshot,

@@ -29,7 +29,7 @@ func trackUnresponsive(p *know.Pass) {
 
 // restartUnresponsive restarts this node's member, which does not respond while there is a leader.
 func restartUnresponsive(p *know.Pass, f know.Diagnosis) model.Verdict {
-	ver := model.Verdict{Reason: model.EtcdUnresponsive, Detail: f.Detail, Tasks: []model.Task{model.PollFast{}}}
+	ver := model.Verdict{Reason: model.EtcdUnresponsive, Detail: f.Detail.String(), Tasks: []model.Task{model.PollFast{}}}
 	switch {
 	case !p.Config.Force.Enabled:
 		ver.Detail += "; force_election.enabled is false, so the agent does not restart etcd"

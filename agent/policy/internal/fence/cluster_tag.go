@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
@@ -24,7 +25,7 @@ func UpdateTag(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}, g.Err != ""
 	case g.Value.ClusterTag != "" && g.Value.ClusterTag != p.List.Cluster.String():
 		return model.Verdict{Reason: model.TagConflict, Detail: fmt.Sprintf("the group's tag names cluster %s, but this is cluster %s", g.Value.ClusterTag, p.List.Cluster),
-			Remedy: setTag(p, p.List.Cluster, "Check that no recovery has replaced this cluster with the one in the tag")}, true
+			Remedy: setTag(p, p.List.Cluster, problem.CorrectTag)}, true
 	case g.Value.OwnGroup().ClusterTag != "" && g.Value.OwnGroup().TagValue() != write.Value() && slices.ContainsFunc(p.List.Members, func(m model.Member) bool { return TagUnread(p, m) }):
 		return ReadTagsAgain(), true
 	case g.Value.OwnGroup().TagValue() != write.Value():

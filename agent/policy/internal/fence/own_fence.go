@@ -1,9 +1,10 @@
 package fence
 
 import (
-	"fmt"
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
@@ -31,11 +32,11 @@ func KeepOwn(p *know.Pass) (model.Verdict, bool) {
 	case !g.Known():
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}, true
 	case p.IsFencedOff(data) && nothingToJoin(p):
-		return askToRestore(data), true
+		return witness.AskHere(problem.NothingToJoin, say.ID(data)), true
 	case p.IsFencedOff(data):
-		return askToJoin(model.StepRun, model.ClusterReplaced, fmt.Sprintf("this node's data is of cluster %s, which a restore has replaced", data)), true
+		return witness.AskHere(problem.DataReplaced, say.ID(data)), true
 	case data != 0 && own.Cluster != 0 && data != own.Cluster:
-		return askToJoin(model.StepDecide, model.TagConflict, fmt.Sprintf("this node belongs to cluster %s, but its data is of cluster %s", own.Cluster, data)), true
+		return witness.AskHere(problem.DataOfOther, say.ID(own.Cluster), say.ID(data)), true
 	}
 	return model.Verdict{}, false
 }
@@ -53,19 +54,6 @@ func nothingToJoin(p *know.Pass) bool {
 		}
 	}
 	return !p.HasList || p.IsFencedOff(p.List.Cluster)
-}
-
-func askToRestore(replaced model.ClusterID) model.Verdict {
-	cause := fmt.Sprintf("this node's data is of cluster %s, which a restore has replaced, and no node has the new cluster's data", replaced)
-	ver := witness.AskOperator(model.ClusterReplaced, cause, "Restore the cluster again, with the steps in", model.Explain(model.ClusterMissing))
-	ver.Question.Local = true
-	return ver
-}
-
-func askToJoin(kind model.StepKind, why model.Reason, cause string) model.Verdict {
-	ver := witness.AskOperator(why, cause, "To archive this data and join the cluster that serves, run on this node", model.CmdJoinRestored.With())
-	ver.Question.Kind, ver.Question.Local = kind, true
-	return ver
 }
 
 // nextFence returns the fence that this node should have. It has another cluster than the saved one

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
@@ -20,12 +21,12 @@ func OtherTag(p *know.Pass, id model.ClusterID) model.Verdict {
 	h, storeRead := p.History(time.Time{})
 	switch newer := newerData(p, h, tagged); {
 	case p.HasList && p.List.Cluster == tagged:
-		ver.Remedy = model.Decide("To archive the data of this node and join that cluster, run on this node", model.CmdJoinRestored.With()).On(self)
+		ver.Remedy = p.Config.Advise(problem.JoinTagged).On(self)
 	case newer != "":
 		ver.Detail = fmt.Sprintf("the group's tag names cluster %s, and %s", tagged, newer)
-		ver.Remedy = model.Decide("Leave the tag as it is. To continue with that data, terminate this instance", model.Command{}).On(self)
+		ver.Remedy = p.Config.Advise(problem.LeaveToTagged).On(self)
 	case storeRead:
-		ver.Remedy = setTag(p, id, "If the cluster in the tag is lost, continue with the data of this node")
+		ver.Remedy = setTag(p, id, problem.ReplaceLostTag)
 	}
 	return ver
 }
@@ -43,7 +44,7 @@ func CopiedTag(p *know.Pass, id model.ClusterID) (model.Verdict, bool) {
 	}
 	owner := witness.OwnerOf(p.View, tagged)
 	return model.Verdict{Reason: model.TagConflict, Detail: fmt.Sprintf("this node has data of cluster %s, but %s", id, owner.Elsewhere),
-		Remedy: setTag(p, id, "If this data is the group's own, the tag was copied")}, owner.InUse && !witness.OwnerOf(p.View, id).InUse
+		Remedy: setTag(p, id, problem.ReplaceCopiedTag)}, owner.InUse && !witness.OwnerOf(p.View, id).InUse
 }
 
 // newerData says where data of the cluster in the tag is left, if that cluster can be a later one than that of
@@ -67,7 +68,7 @@ func newerData(p *know.Pass, h model.History, tagged model.ClusterID) string {
 
 // setTag returns the advice to write a cluster's id to the first group whose tag names another one. Only a person
 // can know that the cluster in the tag is not a later one, whose members do not respond.
-func setTag(p *know.Pass, id model.ClusterID, do string) model.NextStep {
+func setTag(p *know.Pass, id model.ClusterID, step *problem.Step) model.NextStep {
 	groups := p.View.Group.Value.AllGroups()
 	i := slices.IndexFunc(groups, func(g model.Group) bool { return g.ClusterTag != "" && g.ClusterTag != id.String() })
 	if i < 0 || strings.ContainsAny(groups[i].Name, `,=[]{}'"\`) { // the AWS CLI would read these as its own syntax
@@ -75,5 +76,5 @@ func setTag(p *know.Pass, id model.ClusterID, do string) model.NextStep {
 	}
 	value := model.WriteTag{Cluster: id, Detached: model.JoinIDs(groups[i].Detached)}.Value()
 	tag := fmt.Sprintf("ResourceId=%s,ResourceType=auto-scaling-group,Key=quorumd:cluster-id,Value=%s,PropagateAtLaunch=false", groups[i].Name, value)
-	return model.Decide(do+". Correct the tag", model.CmdSetTag.With(tag))
+	return p.Config.Advise(step, model.CmdSetTag.With(tag).Value())
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -80,8 +82,7 @@ func explainWitnesses(p *know.Pass, found []witness.Witness) model.Verdict {
 		if slices.ContainsFunc(found, func(w witness.Witness) bool { return w.Kind != witness.ByGroup }) {
 			command = model.CmdBootstrap.With("--discard")
 		}
-		return witness.AskOperator(model.SecondGroup, found[i].Text, "Set that tag. Or, to start a new, empty cluster, run", command)
+		return witness.AskOperator(problem.SecondGroup, say.Detail(found[i].Text), command.Value())
 	}
-	return witness.AskOperator(model.ClusterMissing, "the group has no tag quorumd:cluster-id, but "+found[0].Text,
-		"If the group had a cluster, set the tag to its id, or run quorumd restore FILE. To start a new, empty cluster instead, run", model.CmdBootstrap.With("--discard"))
+	return witness.AskOperator(problem.TagMissing, say.Detail(found[0].Text))
 }

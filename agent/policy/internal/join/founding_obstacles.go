@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -13,7 +15,7 @@ import (
 // obstacle is one reason against a new, empty cluster on a list.
 type obstacle struct {
 	kind model.Obstacle
-	text string
+	text say.Text
 }
 
 // obstacleList has each obstacle with its node, which is empty for an obstacle of the whole cluster.
@@ -29,14 +31,14 @@ func (l obstacleList) has(kind model.Obstacle) bool {
 }
 
 // text describes all obstacles of one kind.
-func (l obstacleList) text(kind model.Obstacle) string {
-	var all []model.Statement
+func (l obstacleList) text(kind model.Obstacle) say.Text {
+	var all []say.Statement
 	for _, o := range l {
 		if o.kind == kind {
-			all = append(all, model.Statement{Node: o.node, Text: o.text})
+			all = append(all, say.Statement{Node: string(o.node), Text: o.text})
 		}
 	}
-	return model.SayOnce(all, "; ")
+	return say.Join(say.Merge(all)...)
 }
 
 // obstacles decides whether an empty cluster may start on a list, for the command and for the advice.
@@ -53,7 +55,7 @@ func obstacles(p *know.Pass) (all obstacleList) {
 		}
 	}
 	if len(all) == 0 && p.View.Members.Err == "" && !p.View.Members.Ever() {
-		return obstacleList{{obstacle: obstacle{model.ObstacleUnread, "this node has not looked for members yet"}}}
+		return obstacleList{{obstacle: obstacle{model.ObstacleUnread, say.Detail("this node has not looked for members yet")}}}
 	}
 	return all
 }
@@ -63,13 +65,13 @@ func clusterObstacle(p *know.Pass) obstacle {
 	g := p.View.Group
 	switch ver, _ := p.ListProblem(); {
 	case p.HasList:
-		return obstacle{model.ObstacleNode, fmt.Sprintf("a member of cluster %s responds", p.List.Cluster)}
+		return obstacle{model.ObstacleNode, say.Detail(fmt.Sprintf("a member of cluster %s responds", p.List.Cluster))}
 	case g.Err != "":
-		return obstacle{model.ObstacleNode, "this node cannot read its list or its fence: " + g.Err}
+		return obstacle{model.ObstacleNode, say.Detail("this node cannot read its list or its fence: " + g.Err)}
 	case !p.GroupIsFresh():
-		return obstacle{model.ObstacleUnread, "this node has not read its list yet"}
+		return obstacle{model.ObstacleUnread, say.Detail("this node has not read its list yet")}
 	case ver.Reason == model.ListUnavailable, ver.Reason == model.ListDiffers:
-		return obstacle{model.ObstacleNode, ver.Detail}
+		return obstacle{model.ObstacleNode, say.Detail(ver.Detail)}
 	}
 	return obstacle{kind: model.NoObstacle}
 }
@@ -81,46 +83,40 @@ func peerObstacle(p *know.Pass, id model.InstanceID) obstacle {
 		return reportedObstacle(model.Peer{Instance: id, HasData: p.DirHasData(), DataCluster: p.DataCluster(), Cluster: rec.Cluster, Proposal: rec.Proposal,
 			Fence: p.View.Group.Value.Fence(), Readiness: Readiness(p)})
 	}
+	hasOtherCA := slices.ContainsFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return c.OtherCA })
 	switch f := p.View.Peers[id]; {
+	case f.Err != "" && f.Value.AuthFailed && hasOtherCA:
+		return obstacle{model.ObstacleNode, problem.AgentHasOtherCA.With(say.Node(id))}
 	case f.Err != "" && f.Value.AuthFailed:
-		return obstacle{model.ObstacleNode, certificateObstacle(p, id)}
+		return obstacle{model.ObstacleNode, problem.AgentRefuses.With(say.Node(id))}
 	case f.Err != "":
-		return obstacle{model.ObstacleNode, fmt.Sprintf("the agent of %s does not respond", id)}
+		return obstacle{model.ObstacleNode, problem.AgentDown.With(say.Node(id))}
 	case !p.AgentResponds(id):
-		return obstacle{model.ObstacleUnread, fmt.Sprintf("the agent of %s has not responded yet", id)}
+		return obstacle{model.ObstacleUnread, problem.AgentNotAsked.With(say.Node(id))}
 	case f.Value.ListHash == "":
-		return obstacle{model.ObstacleUnread, fmt.Sprintf("the agent of %s has not read its list and its fence: run %s there", id, model.CmdStatus)}
+		return obstacle{model.ObstacleUnread, problem.ListUnread.With(say.Node(id))}
 	default:
 		return reportedObstacle(f.Value)
 	}
 }
 
-// certificateObstacle describes why TLS fails between this node and another one.
-func certificateObstacle(p *know.Pass, id model.InstanceID) string {
-	why := "all nodes need the same CA, and the right time"
-	if slices.ContainsFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return c.OtherCA }) {
-		why = "a node has another CA, so give all nodes the same file in certificates.ca"
-	}
-	return fmt.Sprintf("certificates prevent requests to the agent of %s: %s", id, why)
-}
-
 // reportedObstacle returns the most serious obstacle in the report of a node.
 func reportedObstacle(o model.Peer) obstacle {
-	own := obstacle{o.Readiness.Obstacle, model.Naming(o.Instance, o.Readiness.Cause)}
+	node, own := say.Node(o.Instance), obstacle{o.Readiness.Obstacle, say.Detail(o.Readiness.Cause).From(string(o.Instance))}
 	switch known := cmp.Or(o.Fence.Cluster, o.Cluster); {
 	case o.HasData && o.DataCluster != 0:
-		return obstacle{model.ObstacleNode, fmt.Sprintf("%s has etcd data of cluster %s", o.Instance, o.DataCluster)}
+		return obstacle{model.ObstacleNode, problem.HasData.With(node, say.ID(o.DataCluster))}
 	case o.Proposal != nil && o.Proposal.Committed:
-		return obstacle{model.ObstacleNode, fmt.Sprintf("%s already starts cluster %s", o.Instance, o.Proposal.ClusterID())}
+		return obstacle{model.ObstacleNode, problem.StartsCluster.With(node, say.ID(o.Proposal.ClusterID()))}
 	case own.kind == model.ObstacleNode:
 		return own
 	case own.kind == model.ObstacleUnread:
-		own.text = cmp.Or(own.text, fmt.Sprintf("the agent of %s does not report whether it can take part: it needs this version of quorumd", o.Instance))
+		own.text = cmp.Or(own.text, problem.AgentTooOld.With(node))
 		return own
 	case o.HasData:
-		return obstacle{model.ObstacleNode, fmt.Sprintf("%s possibly has etcd data", o.Instance)}
+		return obstacle{model.ObstacleNode, problem.MayHaveData.With(node)}
 	case known != 0:
-		return obstacle{model.ObstacleWitness, fmt.Sprintf("%s has belonged to cluster %s", o.Instance, known)}
+		return obstacle{model.ObstacleWitness, problem.HadCluster.With(node, say.ID(known))}
 	}
 	return own
 }

@@ -25,11 +25,11 @@ func Bootstrap(p *know.Pass, r model.Request) model.Verdict {
 	all := obstacles(p)
 	switch {
 	case all.has(model.ObstacleNode):
-		return know.Refuse(r, model.RequestRefused, "no new cluster starts, because "+all.text(model.ObstacleNode))
+		return know.Refuse(r, model.RequestRefused, "no new cluster starts, because "+all.text(model.ObstacleNode).String())
 	case all.has(model.ObstacleUnread):
-		return undecided(all.text(model.ObstacleUnread))
+		return undecided(all.text(model.ObstacleUnread).String())
 	case all.has(model.ObstacleWitness) && !r.Discard:
-		return know.Refuse(r, model.RequestRefused, "no new cluster starts, because "+all.text(model.ObstacleWitness)+
+		return know.Refuse(r, model.RequestRefused, "no new cluster starts, because "+all.text(model.ObstacleWitness).String()+
 			". To continue with a backup, see: "+model.Explain(model.ClusterMissing).String()+". If you need no data of an earlier cluster, run: "+model.DiscardCommand)
 	case proposed:
 		return commitFounding(p, r, f)

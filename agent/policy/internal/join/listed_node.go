@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
@@ -31,16 +33,14 @@ func watchList(p *know.Pass) []model.Task {
 func awaitCluster(p *know.Pass) model.Verdict {
 	all := obstacles(p)
 	if len(all) == 0 {
-		return witness.AskOperator(model.ClusterMissing, "no listed node has data, and no cluster has started",
-			"If these machines replace a lost cluster, restore its backup instead (quorumd explain ClusterMissing). To start a new, empty cluster, run on one node", model.CmdBootstrap.With())
+		return witness.AskOperator(problem.NoClusterStarted)
 	}
-	cause := "this node has no data, and no member responds; " + cmp.Or(all.text(model.ObstacleNode), all.text(model.ObstacleWitness), all.text(model.ObstacleUnread))
-	do := "Check that the other nodes run etcd, and that this node reaches them. If all data is lost, restore a snapshot, with the steps in"
+	cause := cmp.Or(all.text(model.ObstacleNode), all.text(model.ObstacleWitness), all.text(model.ObstacleUnread))
 	hasBackup := len(p.View.Store.Value) > 0 || slices.ContainsFunc(listedPeers(p), func(o model.Peer) bool { return o.Readiness.Revision > 0 })
 	if len(knownClusters(p)) == 0 && !hasBackup {
-		do = "Correct this. A new cluster needs the agents of all nodes, and no data on any. To start one, or to restore a snapshot, follow the steps in"
+		return witness.AskOperator(problem.FoundingBlocked, cause)
 	}
-	return witness.AskOperator(model.ClusterMissing, cause, do, model.Explain(model.ClusterMissing))
+	return witness.AskOperator(problem.NoMemberResponds, cause)
 }
 
 // unconfirmedCluster returns why a node without data must not join the cluster that responds. It
@@ -50,10 +50,7 @@ func unconfirmedCluster(p *know.Pass) (model.Verdict, bool) {
 		return ver, true
 	}
 	if p.View.Group.Value.Fence().Cluster == 0 {
-		ver := witness.AskOperator(model.ClusterUnconfirmed, fmt.Sprintf("members of cluster %s respond, but the agents of too few listed nodes belong to it", p.List.Cluster),
-			"Start the other agents. Or, if this is the right cluster, run on this node", model.CmdJoinRestored.With())
-		ver.Question.Local = true
-		return ver, true
+		return witness.AskHere(problem.ClusterUnconfirmed, say.ID(p.List.Cluster)), true
 	}
 	if m, ok := p.OwnMember(); ok && p.IsHealthy(m, p.Config.StaleAfter) {
 		// A new machine has the name of the machine that it replaces, which can still run.

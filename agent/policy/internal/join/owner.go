@@ -1,6 +1,8 @@
 package join
 
 import (
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
@@ -44,8 +46,7 @@ func ownersMember(p *know.Pass) model.Verdict {
 }
 
 func withoutMember(cause string) model.Verdict {
-	return witness.AskOperator(model.EtcdHasOwner, cause,
-		"If this node should have no member, disable its agent. Otherwise let etcd's owner add one, with the steps in", model.Explain(model.EtcdHasOwner))
+	return witness.AskOperator(problem.NoOwnMember, say.Detail(cause))
 }
 
 // claimMember saves in etcd that a healthy member has an agent, even if the member has the name of its node.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -22,7 +24,7 @@ func awaitVersion(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{Reason: r, Detail: detail, Recheck: again}, true
 	}
 	if d, enabled := p.Downgrade(); enabled {
-		return wait(model.DowngradeEnabled, d.String(), time.Time{})
+		return wait(model.DowngradeEnabled, know.DescribeDowngrade(d), time.Time{})
 	}
 	if !here.Ever() && here.Err == "" {
 		return wait(model.EtcdVersionUnknown, "reading the version of etcd on this node", time.Time{})
@@ -64,7 +66,7 @@ func removeFailedLearner(p *know.Pass, m model.Member) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	}
 	if d, enabled := p.Downgrade(); enabled && m.Name == "" {
-		return model.Verdict{Reason: model.DowngradeEnabled, Detail: d.String(), Action: p.Remove(m, p.View.Self.Instance, string(model.DowngradeEnabled))}, true
+		return model.Verdict{Reason: model.DowngradeEnabled, Detail: know.DescribeDowngrade(d), Action: p.Remove(m, p.View.Self.Instance, string(model.DowngradeEnabled))}, true
 	}
 	out := func(r model.Reason, detail, seen string) (model.Verdict, bool) {
 		p.State.FailedVersion = model.FailedVersion{Declared: p.View.EtcdVersion.Value, Cluster: p.View.ClusterVersion.Value, Seen: seen, Since: p.Now}
@@ -119,12 +121,9 @@ var fixedIn36 = model.Version{Major: 3, Minor: 6, Patch: 4}
 // is too old for a safe upgrade to the next minor version. A fault that matters only in an upgrade is
 // dormant until a node has the next minor version, because some distributions never fix it. It also warns
 // about a downgrade.
-func VersionWarnings(p *know.Pass) (out []model.Warning) {
-	warn := func(name, format string, args ...any) {
-		out = append(out, model.Warning{Name: name, Detail: fmt.Sprintf(format, args...)})
-	}
-	if d, enabled := p.Downgrade(); enabled {
-		warn(model.WarnDowngradeEnabled, "%s", d)
+func VersionWarnings(p *know.Pass, w *know.Warnings) {
+	if cancel, enabled := p.Downgrade(); enabled {
+		w.AddAs(model.WarnDowngradeEnabled, say.Detail(know.DescribeDowngrade(cancel)), model.NextStep{})
 	}
 	// Include this node, even if it is not a member yet.
 	newest, _ := model.ParseVersion(p.View.EtcdVersion.Value)
@@ -142,20 +141,18 @@ func VersionWarnings(p *know.Pass) (out []model.Warning) {
 		if !ok {
 			continue
 		}
-		name := fmt.Sprintf("member %s (%s) runs etcd %s", m.ID, p.List.Instance(m), v)
+		member, node, runs := say.ID(m.ID), say.Node(p.List.Instance(m)), say.Name(v.String())
 		next, first := v.UpgradeStart(newest)
 		switch {
 		case v.Before(know.PromotesSafely):
-			warn(model.WarnEtcdOutdated, "%s: versions before %s can promote a learner too early, so no learner is promoted while this member is the leader; update the member in place", name, know.PromotesSafely)
+			w.Add(problem.PromotesEarly, member, node, runs, say.Name(know.PromotesSafely.String()))
 		case v.Before(model.KeepsVotes):
-			out = append(out, model.Warning{Name: model.WarnEtcdOutdated, Dormant: next == "",
-				Detail: fmt.Sprintf("%s: versions before %s can forget that a learner was promoted; update to the newest 3.5 before an upgrade to 3.6", name, model.KeepsVotes)})
+			w.Add(problem.ForgetsVotes, member, node, runs, say.Name(model.KeepsVotes.String())).Dormant = next == ""
 		case v.SameLine(fixedIn36) && v.Before(fixedIn36):
-			warn(model.WarnEtcdOutdated, "%s: versions of 3.6 before %[2]s have a known fault (etcd issue 20387); update to %[2]s or later", name, fixedIn36)
+			w.Add(problem.EtcdOutdated, member, node, runs, say.Name(fixedIn36.String()))
 		}
 		if next != "" {
-			warn(model.WarnUpgradeUnsafe, "%s, and a node has etcd %s: an upgrade to %s is safe only from %s or later", name, newest.Line(), next, first)
+			w.Add(problem.UpgradeUnsafe, member, node, runs, say.Name(newest.Line()), say.Name(next), say.Name(first.String()))
 		}
 	}
-	return out
 }

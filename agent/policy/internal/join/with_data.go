@@ -3,6 +3,7 @@ package join
 import (
 	"fmt"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
@@ -165,7 +166,7 @@ func removeReplaced(p *know.Pass) model.Verdict {
 // resetReplaced waits until the member list can be read.
 func resetReplaced(p *know.Pass) model.Verdict {
 	if !p.HasList {
-		return replacedVolume(p, p.Config.Platform.Advice.NewVolume.With())
+		return replacedVolume(p, problem.NewVolume.On(p.Config.Platform.Words).With().String())
 	}
 	rec := p.Record()
 	rec.Join(0, 0, model.Volume{})

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -72,8 +74,7 @@ func OtherCluster(p *know.Pass) (model.Verdict, bool) {
 	}
 	switch why, wait := joinsOtherCluster(p); {
 	case why != "":
-		return witness.AskOperator(model.OtherCluster, why+", so this node does not join",
-			"Leave that cluster as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. If this group is a copy, see", model.Explain(model.OtherCluster)), true
+		return witness.AskOperator(problem.OtherCluster, say.Detail(why)), true
 	case wait:
 		return witness.Await("the groups and the agents of the members", p.View.Region.Err), true
 	}

@@ -1,9 +1,8 @@
 package know
 
 import (
-	"cmp"
-	"strings"
-
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -46,24 +45,26 @@ func (p *Pass) VotersNow() []model.Voter {
 }
 
 // Difference describes the voters whose data differs, or returns "" if none is known.
-func (p *Pass) Difference() string {
-	var parts []string
+func (p *Pass) Difference() string { return p.DifferenceText().String() }
+
+// DifferenceText is Difference as data.
+func (p *Pass) DifferenceText() (t say.Text) {
 	if all := p.WrongVoters(); all != nil {
-		parts = append(parts, "the data of "+VoterNames(all)+" differs from that of the majority")
+		t = problem.WrongCopies.With(VoterNames(all))
 	}
 	if all := p.DisputedVoters(); all != nil {
-		parts = append(parts, "the data of "+VoterNames(all)+" differs, and no majority shows which copy is right")
+		t = say.Join(t, problem.DisputedCopies.With(VoterNames(all)))
 	}
-	return strings.Join(parts, "; ")
+	return t
 }
 
 // VoterNames returns the nodes of some voters, joined by commas.
-func VoterNames(all []model.Voter) string {
+func VoterNames(all []model.Voter) say.Text {
 	var names []string
 	for _, v := range all {
-		names = append(names, cmp.Or(string(v.Instance), "member "+v.Member.String()))
+		names = append(names, MemberReport{Voter: v}.Name())
 	}
-	return strings.Join(names, ", ")
+	return say.Commas(names)
 }
 
 // CorruptAlarm reports whether a member of this cluster shows a CORRUPT alarm. The alarm says only that

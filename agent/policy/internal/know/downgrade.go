@@ -3,27 +3,24 @@ package know
 import (
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// Downgrade is an enabled downgrade of etcd, as an operator must know it.
-type Downgrade struct {
-	Cause string
-	model.NextStep
-}
-
-func (d Downgrade) String() string { return d.Cause + ". " + d.Do + ": " + d.Command }
-
-// Downgrade returns the downgrade that an operator has enabled, or false if there is none. Only healthy
+// Downgrade returns the step that ends an enabled downgrade, or false if there is none. Only healthy
 // voters count, because another member possibly has not learned that the downgrade has ended.
-func (p *Pass) Downgrade() (Downgrade, bool) {
+func (p *Pass) Downgrade() (model.NextStep, bool) {
 	enabled := slices.ContainsFunc(p.List.Members, func(m model.Member) bool {
 		return p.View.Health[m.ID].Value.Downgrading && p.IsHealthy(m, p.Config.StaleAfter)
 	})
 	if !enabled {
-		return Downgrade{}, false
+		return model.NextStep{}, false
 	}
 	cancel, _ := p.Etcdctl(model.CmdCancelDowngrade.With())
-	return Downgrade{"a downgrade of etcd is enabled, so no node can join",
-		model.Decide("Unless you are downgrading the members in place, cancel it with an etcdctl of 3.6 or later", cancel)}, true
+	return p.Config.Advise(problem.DowngradeEnabled.Step, cancel.Value()), true
+}
+
+// DescribeDowngrade returns the cause and that step in one text.
+func DescribeDowngrade(cancel model.NextStep) string {
+	return problem.DowngradeEnabled.Cause.With().String() + ". " + cancel.Do + ": " + cancel.Command
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -12,10 +14,10 @@ import (
 // the data directory, and then the agent's saved record. A member's name or URL is no proof,
 // because operators choose both freely.
 //
-// If the sources contradict each other, identify returns no member. The result problem then tells
+// If the sources contradict each other, identify returns no member. The result contradiction then tells
 // the operator what is wrong and how to correct it. Until then, the agent leaves this etcd as it
 // is, because it might be a voter.
-func (p *Pass) identify() (own model.Identity, problem string) {
+func (p *Pass) identify() (own model.Identity, why string) {
 	saved := p.Expected()
 	if p.Record().OffersData() {
 		saved = model.Identity{}
@@ -30,14 +32,14 @@ func (p *Pass) identify() (own model.Identity, problem string) {
 		return p.identifyByPort(runs, disk, saved)
 	case answers && disk.IsZero() && saved.IsZero(): // for example a static pod of Kubernetes
 		return model.Identity{}, fmt.Sprintf("etcd responds at %s as %s, but %s",
-			p.View.Self.ClientURL, runs, p.Config.Platform.Advice.WithoutUnit.With(model.RemoveMemberCommand(runs.Member)))
+			p.View.Self.ClientURL, runs, problem.WithoutUnit.On(p.Config.Platform.Words).With(say.Command(model.RemoveMemberCommand(runs.Member))))
 	}
 	return p.identifyByDisk(disk, saved)
 }
 
 // identifyByPort returns the ids that the running etcd reports. It returns a problem if that etcd
 // does not use the configured data directory.
-func (p *Pass) identifyByPort(runs, disk, saved model.Identity) (own model.Identity, problem string) {
+func (p *Pass) identifyByPort(runs, disk, saved model.Identity) (own model.Identity, contradiction string) {
 	dir := p.View.Data.Value.Dir
 	switch {
 	case disk.IsZero() && runs != saved:
@@ -51,7 +53,7 @@ func (p *Pass) identifyByPort(runs, disk, saved model.Identity) (own model.Ident
 
 // identifyByDisk returns the ids from the data directory or from the saved record. It is used while
 // etcd does not respond.
-func (p *Pass) identifyByDisk(disk, saved model.Identity) (own model.Identity, problem string) {
+func (p *Pass) identifyByDisk(disk, saved model.Identity) (own model.Identity, contradiction string) {
 	dir := p.View.Data.Value.Dir
 	runsWithoutIDs := disk.IsZero() && saved.IsZero() && p.EtcdRuns()
 	switch {

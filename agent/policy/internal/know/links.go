@@ -3,8 +3,9 @@ package know
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -80,12 +81,12 @@ func (c Cuts) Of(id model.MemberID) (n int) {
 }
 
 // DescribeCuts returns text such as "i-1 and i-2 do not reach each other".
-func (p *Pass) DescribeCuts(cuts Cuts) string {
-	var pairs []string
+func (p *Pass) DescribeCuts(cuts Cuts) say.Text {
+	var pairs []say.Text
 	for _, l := range cuts {
-		pairs = append(pairs, fmt.Sprintf("%s and %s", p.MemberName(l.A), p.MemberName(l.B)))
+		pairs = append(pairs, problem.Pair.With(say.Node(p.MemberName(l.A)), say.Node(p.MemberName(l.B))))
 	}
-	return strings.Join(pairs, ", ") + " do not reach each other"
+	return problem.Cut.With(say.JoinBy(", ", pairs...))
 }
 
 // MemberName returns the instance of a listed member, or its id if the instance is unknown.

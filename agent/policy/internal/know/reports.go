@@ -2,11 +2,12 @@ package know
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -232,7 +233,9 @@ type ReportCounts struct {
 }
 
 // OutOf returns text such as "2 of 3 voters".
-func (t ReportCounts) OutOf(n int) string { return fmt.Sprintf("%d of %d voters", n, t.Voters) }
+func (t ReportCounts) OutOf(n int) say.Text {
+	return problem.SomeVoters.With(say.Count(n), say.Count(t.Voters))
+}
 
 // CountReports counts the reports about all voters.
 func (p *Pass) CountReports() ReportCounts {
@@ -272,7 +275,7 @@ func (p *Pass) CountReports() ReportCounts {
 // Diagnosis is what the reports about all voters show together.
 type Diagnosis struct {
 	Reason       model.Reason
-	Detail       string
+	Detail       say.Text
 	RestartHelps bool // there is no leader, but restarts of etcd could help
 	HasLeader    bool // there is a leader, and it commits writes
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -183,9 +184,6 @@ func (p *Pass) TerminatedVoters() []model.InstanceID {
 	return ids
 }
 
-// NotInEC2 follows the id of an instance that the group's tag lists, but EC2 does not know.
-const NotInEC2 = " (EC2 does not know it; if it no longer exists, remove its id from the value of the group's tag quorumd:cluster-id, and keep the rest)"
-
 // SurvivorNames returns the instances of the survivors for which keep returns true, joined by
 // commas. An operator cannot terminate an instance that EC2 does not know, so the result says what
 // to do instead.
@@ -197,7 +195,7 @@ func SurvivorNames(all []Survivor, keep func(Survivor) bool) string {
 		}
 		name := cmp.Or(string(s.ID), "a member on an unknown instance")
 		if s.isUnknown {
-			name += NotInEC2
+			name += problem.NotInEC2
 		}
 		names = append(names, name)
 	}

@@ -1,11 +1,15 @@
 package know
 
-import "github.com/quorumd/quorumd/agent/model"
+import (
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/model"
+)
 
 // Trouble is a cause of everyday trouble that the vital signs of some voters prove. Package trouble finds it.
 type Trouble struct {
-	// Kind is the name of its row in the table of situations.
-	Kind   string
+	// Kind is its row in the table of situations.
+	Kind   *problem.Problem
 	Effect Effect
 	Reason model.Reason
 	// Warns reports whether all nodes raise Reason as a warning.
@@ -14,13 +18,10 @@ type Trouble struct {
 	Local bool
 	// Nodes have this trouble. Unfit are those that must not count as healthy, even if they pass a probe.
 	Nodes, Unfit []model.InstanceID
-	Cause        string
+	Cause        say.Text
 	// Step is about the first node. It is zero if the agents possibly end the trouble alone.
 	Step model.NextStep
 }
-
-// PeerPortBlocked is the kind of trouble in which TCP connections to or from a peer port fail.
-const PeerPortBlocked = "PeerPortBlocked"
 
 // Effect is what a [Trouble] does to a member.
 type Effect int

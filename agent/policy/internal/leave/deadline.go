@@ -4,6 +4,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -181,12 +183,11 @@ func (l *leaver) hookExpires() time.Time {
 }
 
 // HookWarnings warns about hooks that end an instance before its node can leave.
-func HookWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+func HookWarnings(p *know.Pass, w *know.Warnings) {
 	own, _ := p.Hook(model.TransitionTerminating)
 	for _, h := range p.View.Group.Value.Hooks {
 		if h.EndsInstance() && h.Name != own.Name && h.Timeout < p.Config.ReplacementWait+p.Config.Margin {
-			warn(model.WarnShortHook, "terminate hook %s ends an instance after %s, even if its member has not left etcd; to let the node leave first, run: %s",
-				h.Name, h.Timeout, model.ContinueHookCommand(p.View.Group.Value.Name, h.Name))
+			w.Add(problem.ShortHook, say.Name(h.Name), say.Duration(h.Timeout), say.Command(model.ContinueHookCommand(p.View.Group.Value.Name, h.Name)))
 		}
 	}
 }

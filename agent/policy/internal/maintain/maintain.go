@@ -138,6 +138,6 @@ func clusterTasks(p *know.Pass, hasAction bool) []model.Task {
 // verdict has no action, because the group launches new nodes, and these join by themselves.
 func reportMissingVoters(p *know.Pass) (model.Verdict, bool) {
 	voters, g := len(p.List.Voters()), p.View.Group
-	return model.Verdict{Reason: model.VotersMissing, Detail: p.Config.Platform.Advice.Voters(voters, g.Value.Desired)},
+	return model.Verdict{Reason: model.VotersMissing, Detail: p.VoterCount(voters, g.Value.Desired).String()},
 		g.Known() && voters < g.Value.Desired
 }

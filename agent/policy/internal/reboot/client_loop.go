@@ -1,10 +1,11 @@
 package reboot
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -100,6 +101,5 @@ func refusesRepeat(p *know.Pass) bool {
 
 // repeatText does not name the client, because its id is enough to release its lock.
 func repeatText(p *know.Pass) string {
-	return fmt.Sprintf("a reboot is requested through FleetLock again, although the last one has left the machine at %s: "+
-		"find out why with rpm-ostree status; to allow one more attempt: quorumd reboot --reason TEXT", p.View.Self.OS)
+	return (&know.Warnings{Config: &p.Config}).Add(problem.ClientRepeats, say.Name(p.View.Self.OS)).Detail
 }

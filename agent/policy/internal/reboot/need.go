@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -130,24 +132,23 @@ func noNewPackage(known []string, now model.RebootSignal) bool {
 
 // RepeatedWarnings warns about the sources and clients that still require a reboot after the machine
 // has rebooted for them.
-func RepeatedWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+func RepeatedWarnings(p *know.Pass, w *know.Warnings) {
 	if refusesRepeat(p) {
-		warn(model.WarnRebootDidNotHelp, "%s", repeatText(p))
+		w.Add(problem.ClientRepeats, say.Name(p.View.Self.OS))
 	}
 	if p.Config.Reboot.Strategy == model.StrategyOff {
 		return
 	}
 	for _, s := range repeatedSources(p) {
-		warn(model.WarnRebootDidNotHelp, "%s requires a reboot again (%s), although this machine has rebooted for it: find out why the reboot did not help; to reboot once more: quorumd reboot --reason TEXT",
-			s, p.View.RebootSignals[s].Value.Why)
+		w.Add(problem.RebootDidNotHelp, say.Name(s), say.Detail(p.View.RebootSignals[s].Value.Why))
 	}
 }
 
 // ScheduledWarning warns about a reboot that EC2 has scheduled. An earlier reboot of the machine does
 // not cancel the event, so only a replacement of the instance prevents a reboot without the lock.
-func ScheduledWarning(p *know.Pass, warn func(name, format string, args ...any)) {
+func ScheduledWarning(p *know.Pass, w *know.Warnings) {
 	if event := p.View.RebootSignals[model.RebootSourceScheduledEvents].Value; event.Required && p.Record().Terminating == nil {
-		warn(model.WarnScheduledEvent, "%s: EC2 will not wait for the lock; replace this instance before that time: %s", event.Why, model.ReplaceCommand(p.View.Self.Instance))
+		w.Add(problem.ScheduledEvent, say.Detail(event.Why), say.Command(model.ReplaceCommand(p.View.Self.Instance)))
 	}
 }
 
@@ -248,8 +249,8 @@ func sameReboot(a, b *model.LastReboot) bool {
 
 // RebooterWarnings warns about other units that reboot this machine. An update reaches all nodes at
 // about the same time, so such units can reboot a majority together.
-func RebooterWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+func RebooterWarnings(p *know.Pass, w *know.Warnings) {
 	for _, r := range p.View.Rebooters.Value {
-		warn(model.WarnUnitConflict, "%s is active: %s; %s", r.Unit, r.Why, r.Do)
+		w.Add(problem.UnitConflict, say.Name(r.Unit), say.Detail(r.Why), say.Detail(r.Do))
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -95,21 +97,21 @@ func changePause(p *know.Pass, r model.Request, a model.Action) model.Verdict {
 }
 
 // PauseWarnings warns about a pause that cannot be read, and about nodes that do not obey the pause.
-func PauseWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+func PauseWarnings(p *know.Pass, w *know.Warnings) {
 	pause, ok := activePause(p)
 	if !ok {
 		return
 	}
 	if pause.Err != "" {
-		warn(model.WarnPauseUnreadable, "no node of group %s reboots, %s; to delete the pause: %s", p.Config.LockGroup, pause, model.ResumeCommand)
+		w.Add(problem.PauseUnreadable, say.Group(p.Config.LockGroup), say.Detail(pause.String()))
 	}
 	if old := olderAgents(p); old != "" {
-		warn(model.WarnPauseIgnored, "%s", old)
+		w.AddAs(model.WarnPauseIgnored, say.Detail(old), model.NextStep{})
 	}
 	// Workers do not read each other's status, so only this shows an older agent among them.
 	for _, h := range p.View.Lock.Value.Holders {
 		if isReboot(h) && h.Phase == model.InProgress && h.Revision > pause.Revision {
-			warn(model.WarnPauseIgnored, "%s has begun a reboot during the pause: check the release of its agent, and its clock", h.Instance)
+			w.Add(problem.RebootInPause, say.Node(h.Instance))
 		}
 	}
 }
@@ -126,5 +128,5 @@ func olderAgents(p *know.Pass) string {
 	if len(old) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("an older release of quorumd ignores the pause on %s: upgrade it there", model.JoinIDs(old))
+	return problem.PauseIgnored.Cause.With(say.Name(model.JoinIDs(old))).String()
 }

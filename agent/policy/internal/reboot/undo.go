@@ -1,6 +1,7 @@
 package reboot
 
 import (
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
@@ -116,8 +117,7 @@ func runAbort(p *know.Pass) model.Verdict {
 	if again := r.Ended.Add(waits.ScriptsAgain); r.Failures > 0 && p.Now.Before(again) {
 		ver.Reason, ver.Recheck = model.ScriptFailed, again
 		if _, held := p.OwnLock(); held {
-			ver.Remedy = model.Decide("Correct the script, which the agent repeats every 10 minutes. Or undo the work of pre-reboot.d yourself, and then run on this node",
-				model.CmdReleaseLock.With())
+			ver.Remedy = p.Config.Advise(problem.CorrectAbortScript)
 		}
 		return ver
 	}

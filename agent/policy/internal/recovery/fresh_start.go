@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
@@ -204,7 +205,7 @@ func GroupHasNoMember(p *know.Pass) bool {
 func mayHaveMember(p *know.Pass, id model.InstanceID) (model.Verdict, bool) {
 	f, name := p.View.Peers[id], string(id)
 	if p.View.Instances.Value[id].State == model.InstanceNotFound {
-		name += know.NotInEC2 // possibly the instance runs in another region
+		name += problem.NotInEC2 // possibly the instance runs in another region
 	}
 	switch {
 	case witness.OtherGroupOf(p.View, id) != "":

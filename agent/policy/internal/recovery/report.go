@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -39,7 +41,7 @@ func Recovered(p *know.Pass) *model.Recovery {
 }
 
 // RecoveredWarning warns that this node has replaced a cluster that had lost its quorum.
-func RecoveredWarning(p *know.Pass, warn func(name, format string, args ...any)) {
+func RecoveredWarning(p *know.Pass, w *know.Warnings) {
 	r := Recovered(p)
 	if r == nil {
 		return
@@ -49,9 +51,9 @@ func RecoveredWarning(p *know.Pass, warn func(name, format string, args ...any))
 		return p.View.Instances.Value[id].State == "" && p.View.Instances.Err == ""
 	}
 	if ids := slices.DeleteFunc(StillAbandoned(p), unseen); len(ids) > 0 {
-		warn(model.WarnAbandoned, "clients may still write to the old cluster %s, and these writes are lost; terminate its instances as soon as EC2 can do that: %s", r.Lost, model.TerminateCommand(ids...))
+		w.Add(problem.Abandoned, say.ID(r.Lost), say.Command(model.TerminateCommand(ids...)))
 	}
-	warn(model.WarnRecovered, "%s", report(p, r))
+	w.Add(problem.Recovered, say.Detail(report(p, r)))
 }
 
 // report describes a recovery. It names the lost instances, and the data that may be missing.

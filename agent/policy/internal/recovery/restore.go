@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/oldcluster"
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -81,7 +82,7 @@ func voterOutside(p *know.Pass) (model.Verdict, bool) {
 // refuseFor refuses a restore because of an instance outside the group.
 func refuseFor(p *know.Pass, id model.InstanceID, what string) model.Verdict {
 	if p.View.Instances.Value[id].State == model.InstanceNotFound && slices.Contains(p.View.Group.Value.Fleet(), id) {
-		return refused("%s%s %s", id, know.NotInEC2, what) // nobody can terminate it
+		return refused("%s%s %s", id, problem.NotInEC2, what) // nobody can terminate it
 	}
 	return refused("%s%s", outsideText(p, id, what), ifOwn(p, id, "; bring it back, or if it cannot return, terminate it: "+model.TerminateCommand(id)))
 }

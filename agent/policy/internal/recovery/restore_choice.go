@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -54,11 +57,9 @@ func (c BackupChoice) doubt() string {
 // The parameter cause says why there is no cluster.
 func AskForBackup(p *know.Pass, c BackupChoice, cause string) model.Verdict {
 	if c.inDoubt() {
-		return witness.AskOperator(model.StoreConflict, cause+"; "+c.doubt(),
-			"Take the name of the right backup from 'quorumd backup list', or start an empty cluster with '"+model.DiscardCommand+"'. To restore the backup, run",
-			model.CmdRecover.With("--other-cluster", "--snapshot", "NAME"))
+		return witness.AskOperator(problem.StoreConflict, say.Detail(cause), say.Detail(c.doubt()))
 	}
-	return c.named(askAbout(p, c, cause))
+	return c.named(askAbout(p, c, say.Detail(cause)))
 }
 
 // named returns the verdict with this choice's backup, so that quorumd recover restores the same one.
@@ -68,28 +69,22 @@ func (c BackupChoice) named(ver model.Verdict) model.Verdict {
 }
 
 // askAbout returns the question for an operator if the choice is not in doubt.
-func askAbout(p *know.Pass, c BackupChoice, cause string) model.Verdict {
+func askAbout(p *know.Pass, c BackupChoice, cause say.Text) model.Verdict {
 	switch {
 	case c.ofOtherGroup() && c.Found():
-		return witness.AskOperator(model.OtherCluster, cause+"; "+c.Elsewhere+", so this group is probably a copy",
-			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. Otherwise start an empty cluster with '"+model.DiscardCommand+"', or copy that cluster's newest backup", model.CmdRecover.With("--other-cluster"))
+		return witness.AskOperator(problem.CopyWithBackup, cause, say.Detail(c.Elsewhere))
 	case c.ofOtherGroup():
-		return witness.AskOperator(model.OtherCluster, cause+"; "+c.Elsewhere+", so this group is probably a copy",
-			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. To start an empty cluster, run", model.CmdBootstrap.With("--discard"))
+		return witness.AskOperator(problem.CopyWithoutBackup, cause, say.Detail(c.Elsewhere))
 	case !c.Found() && !p.View.Store.Value[c.Last].LastBackup.IsZero():
-		return witness.AskOperator(model.ClusterMissing, cause+", and all its backups are marked, so their data can be wrong",
-			"If all members are lost, restore one with 'quorumd recover --snapshot NAME'. To see the names, run", model.CmdListBackups.With())
+		return witness.AskOperator(problem.BackupsMarked, cause)
+	case !c.Found() && !p.Config.Backups():
+		return witness.AskOperator(problem.NoStore, cause)
 	case !c.Found():
-		lacks := ", and backup.url has no backup of it"
-		if !p.Config.Backups() {
-			lacks = ", and backup.url is not set"
-		}
-		return witness.AskOperator(model.ClusterMissing, cause+lacks,
-			"If all members are lost and you have a snapshot file, run 'quorumd restore FILE'. If you do not need the data, run", model.CmdBootstrap.With("--discard"))
+		return witness.AskOperator(problem.NoBackup, cause)
 	case !c.Backup.Final:
-		cause += "; the newest backup lacks all writes after " + c.Backup.Until().UTC().Format(time.DateTime) + " UTC"
+		return witness.AskOperator(problem.RestoreBackup, cause, say.Time(c.Backup.Until()))
 	}
-	return witness.AskOperator(model.ClusterMissing, cause, "If all members are lost, continue with a backup", model.CmdRecover.With())
+	return witness.AskOperator(problem.RestoreBackup, cause)
 }
 
 // readForRestore returns the verdict of a node that must still read the region or the backup store.
@@ -137,8 +132,7 @@ func restoreNewest(p *know.Pass) model.Verdict {
 	}
 	tagged, err := model.ParseID[model.ClusterID](g.ClusterTag)
 	if err != nil {
-		return witness.AskOperator(model.ClusterMissing, fmt.Sprintf("the group's tag quorumd:cluster-id is %q, which is not the id of a cluster", g.ClusterTag),
-			"Set the tag to the cluster's id. To see the ids of clusters with backups, run", model.CmdListBackups.With())
+		return witness.AskOperator(problem.TagInvalid, say.Name(strconv.Quote(g.ClusterTag)))
 	}
 	if ver, blocked := readForRestore(p); blocked {
 		return ver
@@ -161,8 +155,7 @@ func restoreNewest(p *know.Pass) model.Verdict {
 		ver.Reason = model.ClusterMissing
 		return c.named(ver)
 	case c.Found() && isTooNew(p, c.Backup):
-		return c.named(witness.AskOperator(model.EtcdTooOld, fmt.Sprintf("%s; the newest backup is of etcd %s, and this node has etcd %s", missing, c.Backup.Etcd, p.View.EtcdVersion.Value),
-			"If all members are lost, launch instances with the backup's version of etcd, with the steps in", model.Explain(model.EtcdTooOld)))
+		return c.named(witness.AskOperator(problem.BackupTooNew, say.Detail(missing), say.Name(fmt.Sprint(c.Backup.Etcd)), say.Name(p.View.EtcdVersion.Value)))
 	case !c.Found() || !restoresAlone(p, c):
 		return AskForBackup(p, c, missing)
 	}
@@ -355,7 +348,7 @@ func askToRepeatCopy(p *know.Pass) model.Verdict {
 	if c.inDoubt() || !c.Found() {
 		return AskForBackup(p, c, cause)
 	}
-	return c.named(witness.AskOperator(model.ClusterMissing, cause, "If that command has ended, repeat it", model.CmdRecover.With("--other-cluster")))
+	return c.named(witness.AskOperator(problem.RepeatRestore, say.Detail(cause)))
 }
 
 // tagIsCopy reports whether the cluster in the group's tag belongs to another group that still

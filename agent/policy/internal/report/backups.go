@@ -3,6 +3,8 @@ package report
 import (
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -14,18 +16,19 @@ const backupLateAfter = 3
 // backupWarning warns if the newest backup has possibly lacked data for too long. It needs no report of
 // a failure, so it also works if the agent that makes the backups is down. Without a quorum, no backup
 // is expected.
-func backupWarning(p *know.Pass, warn func(name, format string, args ...any)) {
+func backupWarning(p *know.Pass, w *know.Warnings) {
 	t, every := p.State.Backups, p.Config.BackupEvery
 	if every == 0 || !isMemberWithQuorum(p) || p.Now.Sub(t.Unconfirmed()) <= backupLateAfter*every {
 		return
 	}
-	const advice = "; to see why, run: quorumd backup now"
 	if t.Newest.Taken.IsZero() {
-		warn(model.WarnBackupLate, "no agent has made or found a backup of this cluster for %d min"+advice, p.Now.Sub(t.SeenSince)/time.Minute)
+		w.Add(problem.NoBackupSeen, minutes(p.Now.Sub(t.SeenSince)))
 		return
 	}
-	warn(model.WarnBackupLate, "the newest backup is %d min old, and possibly lacks later writes"+advice, p.Now.Sub(t.Newest.Taken)/time.Minute)
+	w.Add(problem.BackupLate, minutes(p.Now.Sub(t.Newest.Taken)))
 }
+
+func minutes(d time.Duration) say.Text { return say.Count(d / time.Minute) }
 
 func isMemberWithQuorum(p *know.Pass) bool { return p.HasList && p.Own != 0 }
 
@@ -33,14 +36,14 @@ func isMemberWithQuorum(p *know.Pass) bool { return p.HasList && p.Own != 0 }
 const logLateAfter = time.Minute
 
 // logWarning is like backupWarning, for the log.
-func logWarning(p *know.Pass, warn func(name, format string, args ...any)) {
+func logWarning(p *know.Pass, w *know.Warnings) {
 	late := p.Now.Sub(p.State.Log.Unconfirmed())
 	if p.Config.LogEvery == 0 || !isMemberWithQuorum(p) || late <= backupLateAfter*p.Config.LogEvery+logLateAfter {
 		return
 	}
-	why := "no agent reports an error"
+	why, values := problem.LogLate, []say.Text{}
 	if l, found := recentlyLost(p); found && l.Newest {
-		why = "the store lacks " + l.What
+		why, values = problem.LogLacks, []say.Text{say.Name(l.What)}
 	}
 	uploads := !p.State.Log.MakingSince.IsZero()
 	for _, m := range p.List.Members {
@@ -50,10 +53,10 @@ func logWarning(p *know.Pass, warn func(name, format string, args ...any)) {
 			err = last.LastErr
 		}
 		if err != "" {
-			why = string(id) + " reports: " + err
+			why, values = problem.UploadFails, []say.Text{say.Node(id), say.Error(err)}
 		}
 	}
-	warn(model.WarnLogLate, "the stored log possibly lacks the writes of the last %d min; %s", late/time.Minute, why)
+	w.Add(why, append(values, minutes(late))...)
 }
 
 // lostFilesKeptFor is long enough for an alert, although a new range usually ends the danger within a minute.
@@ -68,27 +71,24 @@ func recentlyLost(p *know.Pass) (_ know.LostFiles, found bool) {
 }
 
 // lostFilesWarning warns if the store has lost files, because no new range brings the earlier moments back.
-func lostFilesWarning(p *know.Pass, warn func(name, format string, args ...any)) {
+func lostFilesWarning(p *know.Pass, w *know.Warnings) {
 	l, found := recentlyLost(p)
 	if !found {
 		return
 	}
-	const what = "%d min ago, the agent of %s found that the backup store lacks %s; "
-	ago := p.Now.Sub(l.At) / time.Minute
+	lost := problem.BackupsLost
 	if l.Newest && !p.State.Log.Newest.Current.After(l.At) {
-		warn(model.WarnBackupsLost, what+"the newest writes cannot be restored until the next snapshot; to make one, run: quorumd backup now", ago, l.By, l.What)
-		return
+		lost = problem.NewestLost
 	}
-	warn(model.WarnBackupsLost, what+"the newest writes are saved, but earlier moments can be lost; to see what is left, run: quorumd backup verify", ago, l.By, l.What)
+	w.Add(lost, minutes(p.Now.Sub(l.At)), say.Node(l.By), say.Name(l.What))
 }
 
 // v2Warning warns if a member has keys of the v2 API. All members have the same keys, but possibly only
 // some of them serve that API.
-func v2Warning(p *know.Pass, warn func(name, format string, args ...any)) {
+func v2Warning(p *know.Pass, w *know.Warnings) {
 	for _, m := range p.List.Members {
 		if p.View.Health[m.ID].Value.V2Keys {
-			warn(model.WarnV2Keys, "etcd has keys of the v2 API: no backup contains them, a recovery loses them, and etcd 3.6 does not start with them; "+
-				"move their clients to the v3 API, then delete the keys")
+			w.Add(problem.V2Keys)
 			return
 		}
 	}

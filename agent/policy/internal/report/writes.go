@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -84,15 +86,15 @@ func otherAttempts(p *know.Pass) (all []otherAttempt) {
 }
 
 // WriteWarnings warns about the writes that keep failing, on this node or on another one.
-func WriteWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
-	check := func(w model.Write, a model.WriteAttempt) {
+func WriteWarnings(p *know.Pass, w *know.Warnings) {
+	check := func(write model.Write, a model.WriteAttempt) {
 		if a.Err != "" && a.CountsAt(p.Now) && a.Ended.Sub(a.Since) >= waits.WriteWarnAfter {
-			warn(model.WriteDescriptions[w].Warning, "the agent of %s cannot %s; the attempts have failed for %d min; last error: %s",
-				a.By, model.WriteDescriptions[w].Text, int(p.Now.Sub(a.Since).Minutes()), a.Err)
+			d := model.WriteDescriptions[write]
+			w.Add(problem.Warning(d.Warning), say.Node(a.By), say.Name(d.Text), minutes(p.Now.Sub(a.Since)), say.Error(a.Err))
 		}
 	}
-	for w, a := range p.State.Writes {
-		check(model.Write(w), a)
+	for write, a := range p.State.Writes {
+		check(model.Write(write), a)
 	}
 	for _, other := range otherAttempts(p) {
 		if other.write == model.MemberTagWrite {

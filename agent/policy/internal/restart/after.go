@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -88,7 +90,7 @@ func failure(p *know.Pass, h model.Holder) string {
 	case startedAgain(p, h) && c.Failure != "":
 		return FailureText(c)
 	case startedAgain(p, h) && keepsFailing(p):
-		return fmt.Sprintf("etcd does not start (%s)%s", u.Failure, WhyNoFallback(p))
+		return problem.DoesNotStart.With(say.Error(u.Failure), say.Detail(WhyNoFallback(p))).String()
 	case isLate(p) && p.State.Change.ServingSince.IsZero():
 		return strings.TrimSuffix(fmt.Sprintf("after %s, the agent still waits until %s: %s", servesWithin, awaited(p, h), p.View.Links.Err), ": ")
 	}

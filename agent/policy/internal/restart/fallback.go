@@ -85,22 +85,21 @@ func fallBackPause(p *know.Pass) time.Duration {
 	return waits.FallBackAgain
 }
 
-// WhyNoFallback returns why the agent does not start etcd without its change, as the end of a sentence. It
-// returns "" if the agent does that, or if there is no such change.
+// WhyNoFallback returns why the agent does not start etcd without its change. It returns
+// "" if the agent does that, or if there is no such change.
 func WhyNoFallback(p *know.Pass) string {
-	const prefix = "; the agent does not start it as before, because "
 	c, last := p.View.Change.Value, p.View.Outcomes[model.FallBack{}.Key()]
 	switch cluster, known := model.ParseVersion(p.View.ClusterVersion.Value); {
 	case len(c.Unproven) == 0:
 		return ""
 	case c.NoFallback != "":
-		return prefix + c.NoFallback
+		return c.NoFallback
 	case whyNoMember(p) != "":
-		return prefix + whyNoMember(p)
+		return whyNoMember(p)
 	case known && c.Served != (model.Version{}) && model.CheckVersion(c.Served, cluster) == model.EtcdTooOld:
-		return prefix + "the cluster already runs " + cluster.Line()
+		return "the cluster already runs " + cluster.Line()
 	case p.State.Change.FallBacks >= maxFallBacks:
-		return strings.TrimSuffix(fmt.Sprintf("%s%d such attempts have not helped: %s", prefix, maxFallBacks, last.LastErr), ": ")
+		return strings.TrimSuffix(fmt.Sprintf("%d such attempts have not helped: %s", maxFallBacks, last.LastErr), ": ")
 	}
 	return ""
 }

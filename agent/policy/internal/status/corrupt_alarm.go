@@ -1,63 +1,60 @@
 package status
 
 import (
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 )
 
-// This file has what a CORRUPT alarm can wait for. No text says which member the alarm names, because that can be
-// one whose data is right.
+// This file has what a CORRUPT alarm can wait for.
 
 func hasCorruptAlarm(a *adviser) bool { return a.CorruptAlarm() && !noneServes(a) }
 
-const alarmRaised = "etcd has raised a CORRUPT alarm"
-
-func alarmCause(a *adviser) cause {
-	scheduleProbeForDisarm(a)
-	return a.because(model.CorruptAlarm, alarmRaised).down()
+// alarm also keeps a healthy member known, because the command that ends the alarm needs its address.
+func (a *adviser) alarm(p *problem.Problem, values ...say.Text) cause {
+	disarm(a)
+	return a.is(p, values...).down()
 }
 
-// scheduleProbeForDisarm keeps a healthy member known, because the command that ends the alarm needs its address.
-func scheduleProbeForDisarm(a *adviser) { disarm(a) }
+func alarmCause(a *adviser) cause { return a.alarm(problem.AlarmRaised) }
 
 func alarmAndDifference(a *adviser) cause {
-	scheduleProbeForDisarm(a)
 	c := differenceCause(a)
-	return c.because(c.reason, alarmRaised+", and "+c.text).down()
+	return c.because(c.reason, a.alarm(problem.AlarmAndDataDiffers, c.text).text).down()
 }
 
 func lastEndOfAlarm(a *adviser) model.Outcome { return a.View.Outcomes[model.EndCorruptAlarm{}.Key()] }
 func cannotEndAlarm(a *adviser) bool          { return lastEndOfAlarm(a).Failures >= know.FailureLimit }
 
 func alarmNotEnded(a *adviser) cause {
-	return alarmCause(a).and(", and the agent cannot end it (" + lastEndOfAlarm(a).LastErr + ")")
+	return a.alarm(problem.AlarmDoesNotEnd, say.Error(lastEndOfAlarm(a).LastErr))
 }
 
 func endAlarmYourself(a *adviser) model.NextStep {
-	return model.Run("The data of all voters agrees, so end the alarm yourself", disarm(a))
+	return a.Advise(problem.AlarmDoesNotEnd.Step, disarm(a))
 }
 
-func disarm(a *adviser) model.Command { return advice.Etcdctl(a.Pass, model.CmdDisarm.With()) }
+func disarm(a *adviser) say.Text { return advice.Etcdctl(a.Pass, model.CmdDisarm.With()) }
 
 func allDataAgrees(a *adviser) bool { return verify.AlarmIsOver(a.Pass) }
 
 func awaitEndOfAlarm(a *adviser) model.NextStep {
-	return a.Wait("Wait: the data of all voters agrees, so the agents end the alarm", advice.ARestart, endAlarmYourself(a))
+	return a.Wait(a.Advise(problem.AlarmIsOver.Step), advice.ARestart, endAlarmYourself(a))
 }
 
 func restoreOrAccept(a *adviser) model.NextStep {
-	return model.Decide("No other voter is left for a comparison. Restore a backup, or accept this data and end the alarm", disarm(a))
+	return a.Advise(problem.AlarmOnOnlyVoter.Step, disarm(a))
 }
 
 func alarmAndVoterDown(a *adviser) cause {
-	return alarmCause(a).and(", and " + a.unhealthy[0].Name() + " does not serve, so its data cannot be compared")
+	return a.alarm(problem.AlarmAndVoterDown, say.Node(a.unhealthy[0].Name()))
 }
 
 func startForComparison(a *adviser) model.NextStep {
-	v := a.unhealthy[0]
-	return model.Decide("Start etcd on "+v.Name()+". If it does not start, run there", model.CmdRejoin.With()).On(v.Instance)
+	return a.about(a.unhealthy[0], problem.AlarmAndVoterDown.Step)
 }
 
 // cannotCompare reports whether the newest comparison has failed. One from before the alarm counts only if
@@ -75,13 +72,9 @@ func cannotCompare(a *adviser) bool {
 }
 
 func alarmNotCompared(a *adviser) cause {
-	return alarmCause(a).and(", and the data cannot be compared (" + a.State.Verify.Newest.Err + ")")
-}
-
-func compareAgain(*adviser) model.NextStep {
-	return model.Decide("Remove no member. Correct this error, and compare again", model.CmdVerify.With())
+	return a.alarm(problem.AlarmNotCompared, say.Error(a.State.Verify.Newest.Err))
 }
 
 func awaitComparison(a *adviser) model.NextStep {
-	return a.Wait("Wait, and remove no member: the agents compare the data of all voters", advice.ACopy, model.Run("Remove no member, and compare the data", model.CmdVerify.With()))
+	return a.Wait(a.Advise(problem.AlarmRaised.Step), advice.ACopy, a.Advise(problem.Compare))
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
@@ -18,7 +20,10 @@ func dataDiffers(a *adviser) bool { return a.Difference() != "" }
 
 // differenceCause explains whose data differs. Such a voter does not count as healthy.
 func differenceCause(a *adviser) cause {
-	c := a.because(model.DataDiffers, a.Difference())
+	c := a.is(problem.DataDiffers, a.DifferenceText())
+	if t := a.State.Verify; t.Findings.AnyCopied() && a.DisputedVoters() != nil {
+		c = a.is(problem.DataDiffers, a.DifferenceText(), say.Error(t.Newest.Err))
+	}
 	for _, v := range slices.Concat(a.WrongVoters(), a.DisputedVoters()) {
 		if !slices.ContainsFunc(a.unhealthy, func(o know.MemberReport) bool { return o.Member == v.Member }) {
 			c.serving--
@@ -28,13 +33,8 @@ func differenceCause(a *adviser) cause {
 	if c.mayFail > 0 {
 		c.state = model.ClusterDegraded
 	}
-	if t := a.State.Verify; t.Findings.AnyCopied() && a.DisputedVoters() != nil && t.Newest.Err != "" {
-		c = c.and(" (" + t.Newest.Err + ")")
-	}
-	if text, _ := a.explainVoters(a.neededForRepair()); text != "" {
-		return c.and("; " + text)
-	}
-	return c
+	needed, _ := a.explainVoters(a.neededForRepair())
+	return c.and(needed)
 }
 
 // differenceStep is about the unhealthy voters first. The wait for a repair continues during that time.
@@ -42,8 +42,7 @@ func differenceStep(a *adviser) model.NextStep {
 	needed := a.neededForRepair()
 	_, first := a.explainVoters(needed)
 	if i := slices.IndexFunc(needed, a.cannotBeRemoved); i >= 0 && first == a.machineStep(needed[i]) {
-		do := "Check that " + needed[i].Name() + " runs, because its copy can be the right one. If it is lost, continue with another copy, with the steps in"
-		return model.Decide(do, model.Explain(model.DataDiffers)).On(needed[i].Instance)
+		return a.about(needed[i], problem.CheckLastCopy)
 	}
 	return cmp.Or(first, repairStep(a))
 }
@@ -63,62 +62,51 @@ func (a *adviser) neededForRepair() []know.MemberReport {
 
 // repairStep returns what an operator should do about a known difference.
 func repairStep(a *adviser) model.NextStep {
-	p, explain := a.Pass, model.Explain(model.DataDiffers)
+	p := a.Pass
 	wrong := p.WrongVoters()
 	for _, v := range p.DisputedVoters() { // an operator has possibly chosen another copy already
 		if h, blocks := blockingOperator(p, v); blocks && verify.ReportOf(p, v).Rejoins {
-			return releaseForRepair(p, h)
+			return releaseForRepair(a, h)
 		}
 	}
 	switch {
 	case p.DisputedVoters() != nil:
-		return model.Decide("Remove no member. Save each copy with etcdctl snapshot save, and then choose one, with the steps in", explain)
+		return a.Advise(problem.ChooseCopy)
 	case len(wrong) == len(p.VotersNow()):
-		return model.Decide("No voter with the right data is left. Restore a backup, with the steps in", explain)
+		return a.Advise(problem.NoRightData)
 	}
 	if why, disagree := advice.ListsDisagree(p); disagree {
-		return model.Decide("No repair begins until the agents agree about their nodes and their cluster. Correct that first, with the steps in", model.Explain(why.Reason))
+		return a.Advise(problem.AgreeFirst, model.Explain(why.Reason).Value())
 	}
 	if h, blocks := blockingOperator(p, wrong[0]); blocks {
-		return releaseForRepair(p, h)
+		return releaseForRepair(a, h)
 	}
 	if i := slices.IndexFunc(wrong, func(v model.Voter) bool { return verify.ReportOf(p, v).Rejoins }); i >= 0 {
-		name := know.VoterNames(wrong[i : i+1])
+		name := know.MemberReport{Voter: wrong[i]}.Name()
 		if voters := len(p.VotersNow()); voters < a.capacity.Desired && !p.CorruptAlarm() {
 			missing := a.awaitVoter(voters)
-			missing.Do = "The repair of " + name + " begins when the missing voter has joined. " + missing.Do
+			missing.Words = problem.RepairNeedsVoter.With(say.Node(name), missing.Words)
+			missing.Do = missing.Words.String()
 			return missing
 		}
-		return a.Wait("Wait, because the agent on "+name+" archives its data, and joins again", waits.JoinsWithin+advice.ARestart, advice.Stalled(name+" does not join again", wrong[i].Instance))
+		return a.Wait(a.Advise(problem.AwaitRepair, say.Node(name)), waits.JoinsWithin+advice.ARestart, a.Stalled(problem.RepairStalls, name, wrong[i].Instance))
 	}
-	if step, refused := refusalStep(p, wrong[0]); refused {
-		return step
-	}
-	return model.Run("Archive the wrong data, and get that of the majority. Run on "+know.VoterNames(wrong[:1]), model.CmdRejoin.With()).On(wrong[0].Instance)
-}
-
-// refusalStep returns the advice for a wrong voter that quorumd rejoin would not cure.
-func refusalStep(p *know.Pass, v model.Voter) (model.NextStep, bool) {
-	name, r := know.VoterNames([]model.Voter{v}), verify.ReportOf(p, v).Refusal
-	const again = " has had wrong data twice in a week, so a repair would not last. "
-	switch {
-	case r.Repeated && p.Config.Platform.Hooks:
-		return model.Decide(name+again+"Replace its disk together with the instance", model.CmdReplaceInstance.With(string(v.Instance))).On(v.Instance), true
+	switch v, r := (know.MemberReport{Voter: wrong[0]}), verify.ReportOf(p, wrong[0]).Refusal; {
 	case r.Repeated:
-		return model.Decide(name+again+"Replace its disk, with the steps in", model.Explain(model.WarnDataRepaired)).On(v.Instance), true
+		return a.about(v, problem.ReplaceBadDisk, say.Command(model.ReplaceCommand(v.Instance)))
 	case r.Obstacle != "":
-		return model.Decide(name+" could not join again, because "+r.Obstacle+". Correct that. To see the next step, run", model.CmdStatus.With()).On(v.Instance), true
+		return a.about(v, problem.RemoveObstacle, say.Detail(r.Obstacle))
+	default:
+		return a.about(v, problem.Repair)
 	}
-	return model.NextStep{}, false
 }
 
 // releaseForRepair returns the advice for an operator's slot that delays a repair.
-func releaseForRepair(p *know.Pass, h model.Holder) model.NextStep {
-	do := "The repair waits for the operator's lock on " + string(h.Instance) + ". When that node stays up, release the lock there"
-	if p.CorruptAlarm() {
-		do += ", even if etcd refuses that"
+func releaseForRepair(a *adviser, h model.Holder) model.NextStep {
+	if a.CorruptAlarm() {
+		return a.on(h.Instance, problem.ReleaseInAlarm)
 	}
-	return model.Decide(do, model.CmdReleaseLock.With()).On(h.Instance)
+	return a.on(h.Instance, problem.ReleaseToRepair)
 }
 
 // blockingOperator returns the slot of an operator that delays the repair of a voter. While etcd refuses writes,

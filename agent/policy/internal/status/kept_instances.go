@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -80,18 +82,14 @@ func (a *adviser) keptInstances() (kept []model.InstanceID) {
 }
 
 func keptCause(a *adviser) cause {
-	return a.withoutObstacles().after(model.QuorumLost, "the group reports "+model.ListOf(a.kept)+" as unhealthy, but keeps unhealthy instances while etcd is down")
+	return a.withoutObstacles().after(a.is(problem.UnhealthyInstancesKept, say.Nodes(a.kept)))
 }
 
 // terminateKept asks EC2 and not the group, because no agent would complete the terminate hook.
 func terminateKept(a *adviser) model.NextStep {
-	var ids []string
-	for _, id := range a.kept {
-		ids = append(ids, string(id))
-	}
-	do := "Try to reboot " + model.ListOf(a.kept) + ". If that does not help, "
+	step := problem.GiveUpLastData
 	if a.DirHasData() || nodeWithData(a.Pass) != "" {
-		return model.Decide(do+"give up that data, so that etcd can continue with the data that is left", model.CmdTerminate.With(ids...))
+		step = problem.UnhealthyInstancesKept.Step
 	}
-	return model.Decide(do+"create a snapshot of each volume, because no other node is known to have data. Then give up that data", model.CmdTerminate.With(ids...))
+	return a.Advise(step, say.Nodes(a.kept), say.Command(model.TerminateCommand(a.kept...)))
 }

@@ -1,9 +1,8 @@
 package status
 
 import (
-	"fmt"
-	"strings"
-
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/leave"
@@ -18,12 +17,15 @@ func makesFinalBackup(a *adviser) bool {
 }
 
 func finalBackupCause(a *adviser) cause {
-	ver := a.Leaving()
-	text := "the group was scaled to zero, and this node makes its last backup: "
 	if hasLeft(a) {
-		text = "this node has left, and no member responds to it, so it uploads its data as a backup: "
+		return a.whileLeaving(problem.LastCopy, say.Detail(a.Leaving().Detail))
 	}
-	return a.because(ver.Reason, strings.TrimSuffix(text+ver.Detail, ": "))
+	return a.whileLeaving(problem.FinalBackup, say.Detail(a.Leaving().Detail))
+}
+
+// whileLeaving returns a cause with the reason of the concern leave.
+func (a *adviser) whileLeaving(p *problem.Problem, values ...say.Text) cause {
+	return a.because(a.Leaving().Reason, p.Cause.With(values...))
 }
 
 // hasLeft reports whether a node that uploads its data has no member. A member does that only in a group at zero.
@@ -31,10 +33,9 @@ func hasLeft(a *adviser) bool { return a.RemovedHere(a.Own) || !a.View.Group.Val
 
 func awaitFinalBackup(a *adviser) model.NextStep {
 	if hasLeft(a) {
-		late := model.Decide("Find out why the upload does not end, with the steps in", model.Explain(a.Leaving().Reason)).On(a.View.Self.Instance)
-		return a.Wait("Wait, and do not terminate this instance, because it can have the last copy of the data", advice.ACopy, late)
+		return a.awaitEnd(problem.LastCopy, problem.UploadStalls)
 	}
-	return a.awaitEnd("To keep the cluster, set the desired capacity above 0")
+	return a.awaitEnd(problem.FinalBackup, problem.EndStalls)
 }
 
 func hasFinalBackup(a *adviser) bool {
@@ -43,18 +44,15 @@ func hasFinalBackup(a *adviser) bool {
 	return noneServes(a) && ends && a.View.Outcomes[model.BackupKey(true)].Done()
 }
 
-func completeBackupCause(a *adviser) cause {
-	return a.because(a.Leaving().Reason, "the group was scaled to zero, and the final backup is complete")
-}
+func completeBackupCause(a *adviser) cause { return a.whileLeaving(problem.FinalBackupComplete) }
 
 func awaitTermination(a *adviser) model.NextStep {
-	return a.awaitEnd("When the group needs instances again, they continue with this backup")
+	return a.awaitEnd(problem.FinalBackupComplete, problem.EndStalls)
 }
 
-// awaitEnd returns the advice on the last node of a group at zero.
-func (a *adviser) awaitEnd(hint string) model.NextStep {
-	late := model.Decide("Find out why this instance does not end, with the steps in", model.Explain(a.Leaving().Reason)).On(a.View.Self.Instance)
-	return a.Wait("Wait until the instance is terminated. "+hint, advice.ACopy, late)
+// awaitEnd returns the advice on a node that is about to end.
+func (a *adviser) awaitEnd(p *problem.Problem, late *problem.Step) model.NextStep {
+	return a.Wait(a.Advise(p.Step), advice.ACopy, a.here(late, model.Explain(a.Leaving().Reason).Value()))
 }
 
 func ownMemberLeaves(a *adviser) bool { return a.Own != 0 && a.Record().Terminating != nil }
@@ -64,23 +62,21 @@ func endsWithoutQuorum(a *adviser) bool {
 	return noneServes(a) && !a.State.ZeroSince.IsZero() && ownMemberLeaves(a)
 }
 
-const zeroWithoutQuorum = "the group was scaled to zero while etcd has no quorum, "
-
 func zeroCause(a *adviser) cause {
 	switch {
 	case leave.HasSavedData(a.Pass):
-		return a.because(model.ScalingToZero, zeroWithoutQuorum+"so this node has uploaded its data as a backup that may lack writes, and ends")
+		return a.is(problem.UploadedAtZero)
 	case a.HasDataToSave():
-		return a.because(model.ScalingToZero, zeroWithoutQuorum+"so this node uploads its data as a backup that may lack writes, and then ends")
+		return a.is(problem.UploadsAtZero)
 	}
-	return a.because(model.ScalingToZero, zeroWithoutQuorum+"so this node's data is about to be lost")
+	return a.is(problem.EndsWithoutQuorum)
 }
 
 func raiseCapacity(a *adviser) model.NextStep {
 	if a.RemovedHere(a.Own) && leave.HasSavedData(a.Pass) { // this member cannot take part in a recovery
-		return a.awaitEnd("When the group has instances again, continue with 'quorumd recover'")
+		return a.awaitEnd(problem.UploadedAtZero, problem.EndStalls)
 	}
-	return model.Decide("To keep the data on this node, set the desired capacity above 0. The agents then recover the cluster", model.Command{})
+	return a.Advise(problem.EndsWithoutQuorum.Step)
 }
 
 // staysForVoter waits for a moment, because EC2 can still show that the voter's instance is terminated.
@@ -89,23 +85,20 @@ func staysForVoter(a *adviser) bool {
 }
 
 func stayingCause(a *adviser) cause {
-	return a.because(model.ScalingToZero, zeroWithoutQuorum+"but "+string(a.View.Self.Instance)+" stays, because "+leave.StaysFor(a.Pass)+" possibly needs its member")
+	return a.is(problem.StaysAtZero, say.Node(a.View.Self.Instance), say.Node(leave.StaysFor(a.Pass)))
 }
 
 func keepOrTerminate(a *adviser) model.NextStep {
-	self := a.View.Self.Instance
-	return model.Decide(fmt.Sprintf("To keep the cluster, start that member, or set the desired capacity above 0. If the data on this node is not needed, terminate %s with '%s'",
-		self, model.TerminateCommand(self)), model.Command{}).On(self)
+	return a.here(problem.StaysAtZero.Step, say.Command(model.TerminateCommand(a.View.Self.Instance)))
 }
 
 // leavesAlone reports whether this node is leaving, and has read no member list since its agent started.
 func leavesAlone(a *adviser) bool { return knowsNoVoter(a) && ownMemberLeaves(a) }
 
 func leavingCause(a *adviser) cause {
-	return a.because(a.Leaving().Reason, "this node is leaving, and no member responds to it"+recovery.UnterminatedText(a.Pass))
+	return a.whileLeaving(problem.LeavesAlone, say.Detail(recovery.UnterminatedText(a.Pass)))
 }
 
 func awaitOtherMembers(a *adviser) model.NextStep {
-	return a.Wait("Wait, because the agent looks for the other members", advice.ARestart,
-		model.Decide("Read etcd's log on each member. If most voters are lost, follow the steps in", model.Explain(model.QuorumLost)))
+	return a.Wait(a.Advise(problem.LeavesAlone.Step), advice.ARestart, a.Advise(problem.ReadAllLogs))
 }

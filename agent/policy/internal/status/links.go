@@ -2,8 +2,8 @@ package status
 
 import (
 	"slices"
-	"strings"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 )
@@ -14,7 +14,7 @@ func linkFails(a *adviser) bool {
 		f := advice.FindLinkFault(a.Pass)
 		a.link = &f
 	}
-	return a.link != nil && a.link.Cause != ""
+	return a.link != nil && !a.link.Cause.IsEmpty()
 }
 
 // wrongURLComesFirst reports whether a wrong peer URL is the only problem, or possibly the cause of a voter's failure.
@@ -37,13 +37,13 @@ func cutComesFirst(a *adviser) bool {
 		return false
 	}
 	rest := a.withoutLinks()
-	return rest.state == model.ClusterOK && a.table[rest.row].Runbook != badCertificate
+	return rest.state == model.ClusterOK && a.table[rest.row].Runbook != problem.CertificateUnusable.Runbook
 }
 
 func linkCause(a *adviser) cause {
 	c := causeBelowAndLink(a)
 	c.text, c.local = a.withoutLinks().text, false
-	return c.after(a.link.Reason, a.link.Cause)
+	return c.after(a.because(a.link.Reason, a.link.Cause))
 }
 
 func stepWithoutLinks(a *adviser) model.NextStep { return a.withoutLinks().step }
@@ -54,5 +54,5 @@ func causeBelowAndLink(a *adviser) cause {
 	if c.mayFail, c.state = min(c.mayFail, a.link.MayFail), model.ClusterDegraded; c.mayFail == 0 {
 		c.state = model.ClusterAtRisk
 	}
-	return c.because(c.reason, strings.TrimPrefix(c.text+"; "+a.link.Cause, "; "))
+	return c.and(a.link.Cause)
 }

@@ -2,9 +2,10 @@ package status
 
 import (
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -21,14 +22,11 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) (model.Su
 	s := model.Summary{
 		State: m.state, Since: stateSince(p, m.state), MayFail: m.mayFail,
 		Voters: m.voters, Healthy: max(0, m.serving-m.crashing), Desired: a.capacity.Desired,
-		Reason: m.reason, Cause: m.text, NextStep: m.step, Local: m.local, Fault: a.fault,
-	}
-	if p.Config.Platform.HasOwner {
-		s.NextStep, s.Fault.Step = s.NextStep.LeftToOwner(), s.Fault.Step.LeftToOwner()
+		Reason: m.reason, Cause: m.text.String(), Diagnosis: m.text, NextStep: m.step, Local: m.local, Fault: a.fault,
 	}
 	row := a.table[m.row]
 	if m.step.Kind != model.StepNothing {
-		s.Situation, s.Runbook = row.Name, row.RunbookOn(p.Config.Platform)
+		s.Situation, s.Runbook = row.Name, row.RunbookOn(p.Config.Platform.Words)
 	}
 	if backup := a.Joining().Backup; backup != nil {
 		s.Backup = *backup
@@ -51,7 +49,7 @@ type adviser struct {
 	unstable  []advice.UnstableVoter
 	capacity  model.Capacity
 	full      string            // see fullMember
-	downgrade *know.Downgrade   // nil unless one is enabled
+	downgrade model.NextStep    // zero unless one is enabled
 	link      *advice.LinkFault // see linkFails
 	fault     model.Fault       // of this node
 	faults    []nodeFault       // of all nodes
@@ -77,9 +75,7 @@ func newAdviser(p *know.Pass, verdicts map[model.Concern]model.Verdict) *adviser
 	trackMinority(p, *c)
 	a.capacity, a.full, a.unstable = capacity(p), fullMember(p), advice.UnstableVoters(p)
 	c.state, c.mayFail = model.StateOf(c.voters, c.serving, a.capacity.Desired)
-	if d, enabled := p.Downgrade(); enabled {
-		a.downgrade = &d
-	}
+	a.downgrade, _ = p.Downgrade()
 	return a
 }
 
@@ -89,25 +85,44 @@ type cause struct {
 	// A voter that serves between two crashes counts in serving and in crashing, and is not shown as healthy.
 	voters, serving, crashing, mayFail int
 	reason                             model.Reason
-	text                               string
+	text                               say.Text
 	local                              bool // see [model.Summary.Local]
 }
 
-// because returns a cause with the state that follows from the numbers of voters.
-func (a *adviser) because(why model.Reason, text string) cause { return a.count.because(why, text) }
+// is returns the cause of a problem, with the state that follows from the numbers of voters.
+func (a *adviser) is(p *problem.Problem, values ...say.Text) cause {
+	return a.because(model.Reason(p.Reason), p.Cause.With(values...))
+}
 
-func (c cause) because(why model.Reason, text string) cause {
+// because is like is, for the reason and the text of a verdict or of another problem.
+func (a *adviser) because(why model.Reason, text say.Text) cause { return a.count.because(why, text) }
+
+// about returns a step about a voter, and on one about a node.
+func (a *adviser) about(v know.MemberReport, s *problem.Step, values ...say.Text) model.NextStep {
+	return a.Advise(s, append([]say.Text{say.Node(v.Name())}, values...)...).On(v.Instance)
+}
+
+func (a *adviser) on(node model.InstanceID, s *problem.Step, values ...say.Text) model.NextStep {
+	return a.about(know.MemberReport{Voter: model.Voter{Instance: node}}, s, values...)
+}
+
+// here returns a step for this node.
+func (a *adviser) here(s *problem.Step, values ...say.Text) model.NextStep {
+	return a.on(a.View.Self.Instance, s, values...)
+}
+
+func (c cause) because(why model.Reason, text say.Text) cause {
 	c.reason, c.text = why, text
 	return c
 }
 
-// and appends to the text.
-func (c cause) and(text string) cause { return c.because(c.reason, c.text+text) }
+// and appends further causes, which can be empty.
+func (c cause) and(more ...say.Text) cause {
+	return c.because(c.reason, say.Join(c.text, say.Join(more...)))
+}
 
 // after puts another cause in front of the text, which can be empty.
-func (c cause) after(why model.Reason, text string) cause {
-	return c.because(why, strings.TrimSuffix(text+"; "+c.text, "; "))
-}
+func (c cause) after(first cause) cause { return c.because(first.reason, say.Join(first.text, c.text)) }
 
 func (c cause) down() cause {
 	c.state, c.mayFail = model.ClusterDown, 0
@@ -132,7 +147,10 @@ func (a *adviser) firstFrom(first int) *match {
 		switch s := &a.table[row]; {
 		case a.matches[row] != nil:
 			a.matches[first] = a.matches[row]
-		case s.when(a):
+		case !s.when(a):
+		case s.step == nil:
+			a.matches[first] = &match{row, s.cause(a), a.Advise(s.Step)}
+		default:
 			a.matches[first] = &match{row, s.cause(a), s.step(a)}
 		}
 	}
@@ -142,13 +160,8 @@ func (a *adviser) firstFrom(first int) *match {
 // below returns the first match below a row.
 func (a *adviser) below(row int) match { return *a.firstFrom(row + 1) }
 
-// rowOf returns the position of the row with this name.
-func rowOf(name string) int {
-	row := slices.IndexFunc(situations, func(s Situation) bool { return s.Name == name })
-	if row < 0 {
-		panic("the table has no situation " + name)
-	}
-	return row
+func rowOf(p *problem.Problem) int {
+	return slices.IndexFunc(situations, func(s Situation) bool { return s.Problem == p })
 }
 
 // condition reports whether a situation exists.
@@ -159,9 +172,8 @@ func both(first, second condition) condition {
 	return func(a *adviser) bool { return first(a) && second(a) }
 }
 
-func always(*adviser) bool              { return true }
-func noCause(a *adviser) cause          { return a.count }
-func doNothing(*adviser) model.NextStep { return model.NextStep{} }
+func always(*adviser) bool     { return true }
+func noCause(a *adviser) cause { return a.count }
 
 // stateSince returns when the cluster entered a state. If the cluster had another state until now,
 // the result is the current time.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
@@ -14,9 +16,9 @@ import (
 
 // This file has the situations of a cluster that lacks voters, or that no node can join.
 
-func isDowngrading(a *adviser) bool             { return a.downgrade != nil }
-func downgradeCause(a *adviser) cause           { return a.because(model.DowngradeEnabled, a.downgrade.Cause) }
-func cancelDowngrade(a *adviser) model.NextStep { return a.downgrade.NextStep }
+func isDowngrading(a *adviser) bool             { return a.downgrade.Kind != model.StepNothing }
+func downgradeCause(a *adviser) cause           { return a.is(problem.DowngradeEnabled) }
+func cancelDowngrade(a *adviser) model.NextStep { return a.downgrade }
 
 func lacksVoter(a *adviser) bool {
 	return a.count.voters < a.capacity.Desired || cannotReplaceMember(a)
@@ -35,19 +37,17 @@ func hasLeavingMember(p *know.Pass) bool {
 }
 
 func missingCause(a *adviser) cause {
-	c := a.because(model.VotersMissing, "a voter is missing")
-	if n := a.capacity.Desired - c.voters; n > 1 {
-		c.text = fmt.Sprintf("%d voters are missing", n)
+	missing := problem.OneVoterMissing.With()
+	if n := a.capacity.Desired - a.count.voters; n > 1 {
+		missing = problem.SomeVotersMissing.With(say.Count(n))
 	} else if n < 1 {
-		c.text = "no new instance replaces the one that leaves"
+		missing = problem.NoReplacement.With()
 	}
 	if a.capacity.Suspended != "" {
-		return c.and(", because " + suspendedText(a))
+		return a.is(problem.VotersMissing, missing, a.suspension().text)
 	}
-	if name, _ := a.learner(); name != "" {
-		return c.and(", " + name + " is joining")
-	}
-	return c
+	name, _ := a.learner()
+	return a.is(problem.VotersMissing, missing, say.Node(name))
 }
 
 func missingStep(a *adviser) model.NextStep { return a.awaitVoter(a.count.voters) }
@@ -59,13 +59,13 @@ func (a *adviser) awaitVoter(voters int) model.NextStep {
 	}
 	condition := fmt.Sprintf("only %d voters", voters) // each new voter begins another wait
 	if name, node := a.learner(); name != "" {
-		return a.WaitFor(condition, "Wait until it has joined", waits.JoinsWithin+advice.ACopy, advice.Stalled(name+" does not become a voter", node))
+		return a.WaitFor(condition, a.Advise(problem.AwaitLearner), waits.JoinsWithin+advice.ACopy, a.Stalled(problem.LearnerStalls, name, node))
 	}
-	text := a.Config.Platform.Advice.AwaitVoter.With()
+	wait := problem.VotersMissing.Step
 	if voters == 1 { // each restore begins so, and its steps have stopped the other agents
-		text = "Wait until the other nodes join. Their agents must run, and after a restore they can need '" + know.JoinCommand + "'"
+		wait = problem.AwaitOtherNodes
 	}
-	return a.WaitFor(condition, text, waits.JoinsWithin, a.findVoter())
+	return a.WaitFor(condition, a.Advise(wait), waits.JoinsWithin, a.findVoter())
 }
 
 // learner returns the first learner, and its node if that is known. The name is empty if there is no learner.
@@ -79,12 +79,12 @@ func (a *adviser) learner() (name string, node model.InstanceID) {
 	return "", ""
 }
 
-func suspendedText(a *adviser) string {
-	return "the process Launch of group " + a.capacity.Suspended + " is suspended"
+func (a *adviser) suspension() cause {
+	return a.is(problem.ReplacementSuspended, say.Group(a.capacity.Suspended))
 }
 
 func resumeLaunch(a *adviser) model.NextStep {
-	return model.Run("Let the group launch instances", model.CmdResumeLaunch.With(a.capacity.Suspended))
+	return a.Advise(problem.ReplacementSuspended.Step, model.CmdResumeLaunch.With(a.capacity.Suspended).Value())
 }
 
 // findVoter returns the advice for a voter that is overdue. It names a node without a member, if there is one.
@@ -94,12 +94,12 @@ func (a *adviser) findVoter() model.NextStep {
 		switch {
 		case !isExpected || a.List.HasInstance(i.ID):
 		case a.View.Peers[i.ID].Err != "":
-			return startAgent(i.ID)
+			return a.on(i.ID, problem.AgentSilent.Step)
 		default:
-			return advice.Stalled(string(i.ID)+" does not join", i.ID)
+			return a.on(i.ID, problem.JoinStalls)
 		}
 	}
-	return model.Decide(a.Config.Platform.Advice.FindVoter.With(), model.Explain(model.VotersMissing))
+	return a.Advise(problem.FindVoter)
 }
 
 // findNewNodes returns the tasks that look up the nodes without a member, so that this agent reads their faults.

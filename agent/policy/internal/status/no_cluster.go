@@ -1,9 +1,10 @@
 package status
 
 import (
-	"fmt"
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
@@ -23,11 +24,11 @@ func isFounding(a *adviser) bool {
 
 func foundingCause(a *adviser) cause {
 	s := whyNoCluster(a)
-	return withoutVoters.because(s.Reason, s.Cause)
+	return withoutVoters.because(s.Reason, s.Diagnosis)
 }
 
 func awaitFounding(a *adviser) model.NextStep {
-	return a.Wait("Wait, because the agents start a new cluster", waits.JoinsWithin, whyNoCluster(a).NextStep)
+	return a.Wait(a.Advise(problem.Founding.Step), waits.JoinsWithin, whyNoCluster(a).NextStep)
 }
 
 // whyNoCluster returns what the concern join waits for.
@@ -42,9 +43,9 @@ func noMemberResponds(a *adviser) bool  { return a.Joining().Question != nil && 
 func questionCause(a *adviser) cause {
 	q := a.Joining().Question
 	if !noneServes(a) { // these members are of another cluster
-		return withoutVoters.because(q.Reason, q.Cause)
+		return withoutVoters.because(q.Reason, q.Diagnosis)
 	}
-	return a.because(q.Reason, q.Cause)
+	return a.because(q.Reason, q.Diagnosis)
 }
 
 func questionStep(a *adviser) model.NextStep { return a.Joining().Question.NextStep }
@@ -52,7 +53,7 @@ func questionStep(a *adviser) model.NextStep { return a.Joining().Question.NextS
 // askOthersFirst delays the question, because each new node of a healthy cluster has it for a moment.
 func askOthersFirst(a *adviser) model.NextStep {
 	if hasUnaskedNode(a.Pass) {
-		return a.Wait("Wait, because the agent asks the other nodes", advice.AMoment, questionStep(a))
+		return a.Wait(a.Advise(problem.ClusterMissing.Step), advice.AMoment, questionStep(a))
 	}
 	return questionStep(a)
 }
@@ -81,9 +82,9 @@ func awaitsNewCluster(p *know.Pass) bool {
 func noClusterCause(a *adviser) cause {
 	s := whyNoCluster(a)
 	if cannotLaunchFounder(a) {
-		return a.because(s.Reason, s.Cause+", and "+suspendedText(a))
+		return a.because(s.Reason, problem.And.With(s.Diagnosis, a.suspension().text))
 	}
-	return a.because(s.Reason, s.Cause)
+	return a.because(s.Reason, s.Diagnosis)
 }
 
 func cannotLaunchFounder(a *adviser) bool {
@@ -93,10 +94,9 @@ func cannotLaunchFounder(a *adviser) bool {
 func awaitCluster(a *adviser) model.NextStep {
 	late := whyNoCluster(a).NextStep
 	if id := leavingFounder(a.Pass); a.Joining().Reason == model.AwaitCapacity && id != "" {
-		late = model.Decide(fmt.Sprintf("No cluster starts before %[1]s has left. If nobody needs its data, terminate %[1]s with '%s'. To see why it stays, run on it",
-			id, model.TerminateCommand(id)), model.CmdStatus.With()).On(id)
+		late = a.on(id, problem.FounderStays, say.Command(model.TerminateCommand(id)))
 	}
-	wait := a.Wait("Wait, because the agents look for the cluster, or start it", waits.JoinsWithin, late) // its time also runs during a suspension
+	wait := a.Wait(a.Advise(problem.NoClusterYet.Step), waits.JoinsWithin, late) // its time also runs during a suspension
 	if cannotLaunchFounder(a) {
 		return resumeLaunch(a)
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 )
@@ -30,11 +32,11 @@ func diagnosedCause(a *adviser) cause     { return a.because(whyDown(a), a.Diagn
 func unknownLeaderCause(a *adviser) cause { return diagnosedCause(a).unknown() }
 
 func explainDiagnosis(a *adviser) model.NextStep {
-	return model.Decide("Find the cause", model.Explain(whyDown(a)))
+	return a.Advise(problem.Down.Step, model.Explain(whyDown(a)).Value())
 }
 
 func noResponseCause(a *adviser) cause {
-	c := a.because(model.VotersUnhealthy, "no voter responds to this node")
+	c := a.is(problem.NoVoterResponds)
 	if !allProbed(a.Pass) {
 		return c.unknown()
 	}
@@ -42,26 +44,20 @@ func noResponseCause(a *adviser) cause {
 }
 
 func awaitNextCheck(a *adviser) model.NextStep {
-	return a.awaitLeader("Wait, and "+a.Config.Platform.Advice.Refrain.With()+": the agents check the members again", advice.ARestart, readEtcdLogs(a))
+	return a.awaitLeader(problem.NoVoterResponds, advice.ARestart, a.Advise(problem.FindLeaderError))
 }
 
 func awaitElection(a *adviser) model.NextStep {
-	return a.awaitLeader("Wait, because etcd elects a leader", advice.ARestart, readEtcdLogs(a))
+	return a.awaitLeader(problem.Electing, advice.ARestart, a.Advise(problem.FindLeaderError))
 }
 
 func awaitRestarts(a *adviser) model.NextStep {
-	return a.awaitLeader(agentsRestartEtcd, a.restartsWithin(), readEtcdLogs(a))
+	return a.awaitLeader(problem.AgentsRestart, a.restartsWithin(), a.Advise(problem.FindLeaderError))
 }
-
-const agentsRestartEtcd = "Wait, because the agents restart etcd"
 
 // awaitLeader gives all waits for a leader one condition, because the diagnosis changes while the members restart.
-func (a *adviser) awaitLeader(do string, limit time.Duration, next model.NextStep) model.NextStep {
-	return a.WaitFor("no leader", do, limit, next)
-}
-
-func readEtcdLogs(a *adviser) model.NextStep {
-	return model.Decide("Find out why etcd has no leader. Run on each member", advice.EtcdJournal(a.Pass))
+func (a *adviser) awaitLeader(p *problem.Problem, limit time.Duration, next model.NextStep) model.NextStep {
+	return a.WaitFor("no leader", a.Advise(p.Step), limit, next)
 }
 
 // restartsWithin returns how long the agents need to notice that etcd has no leader, and for both rounds of restarts.
@@ -73,10 +69,10 @@ func (a *adviser) restartsWithin() time.Duration {
 // restartsEtcd reports whether this agent takes part in a restart. A member that restarts cannot report its state.
 func restartsEtcd(a *adviser) bool { return a.View.Record.Restart.Open() }
 
-func restartCause(a *adviser) cause { return a.because(model.RestartingEtcd, a.Diagnosis.Detail) }
+func restartCause(a *adviser) cause { return a.is(problem.RestartingEtcd, a.Diagnosis.Detail) }
 
 func awaitSilentRestarts(a *adviser) model.NextStep {
-	return a.awaitLeader(agentsRestartEtcd, a.restartsWithin(), checkOtherMachines(a))
+	return a.awaitLeader(problem.RestartingEtcd, a.restartsWithin(), checkOtherMachines(a))
 }
 
 // continueWaitForSilentVoters lets the time of that wait run, and schedules its reads, while another step is shown.
@@ -89,11 +85,7 @@ func continueWaitForSilentVoters(a *adviser) {
 }
 
 func checkOtherMachines(a *adviser) model.NextStep {
-	return cmp.Or(advice.UnknownVoterStep(a.Pass), model.Decide("Check the other machines and the network", model.Explain(model.AgentsUnreachable)))
-}
-
-func forceElection(*adviser) model.NextStep {
-	return model.Run("Let the agents restart etcd", model.CmdForceElection.With())
+	return cmp.Or(advice.UnknownVoterStep(a.Pass), a.Advise(problem.AgentsUnreachable.Step))
 }
 
 func servesOtherNode(a *adviser) bool { return a.seenServingBy() != "" }
@@ -117,9 +109,7 @@ func (a *adviser) seenServingBy() model.InstanceID {
 // cutOffCause explains that only this node fails to reach etcd. The state down would lead an operator
 // to a restore, and so to a second cluster.
 func cutOffCause(a *adviser) cause {
-	return a.because(model.VotersUnhealthy, "no voter responds to this node, but "+string(a.seenServingBy())+" reports that etcd serves").unknown()
+	return a.is(problem.CutOff, say.Node(a.seenServingBy())).unknown()
 }
 
-func checkThisNode(a *adviser) model.NextStep {
-	return model.Decide("Check the certificates, the clock and the network of this node", model.CmdDoctor.With()).On(a.View.Self.Instance)
-}
+func checkThisNode(a *adviser) model.NextStep { return a.here(problem.CutOff.Step) }

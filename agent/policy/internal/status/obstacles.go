@@ -2,9 +2,10 @@ package status
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
@@ -44,16 +45,10 @@ func (a *adviser) silentAgent() (first model.InstanceID) {
 }
 
 func silentAgentCause(a *adviser) cause {
-	return a.withoutObstacles().after(model.AgentsUnreachable, "the agent of "+string(a.silent)+" does not respond")
+	return a.withoutObstacles().after(a.is(problem.AgentSilent, say.Node(a.silent)))
 }
 
-func startSilentAgent(a *adviser) model.NextStep { return startAgent(a.silent) }
-
-// startAgent returns the advice for a node whose agent does not respond.
-func startAgent(node model.InstanceID) model.NextStep {
-	name := string(node)
-	return model.Decide("Check that "+name+" runs, and that its agent's port is open. If the agent is stopped, run on "+name, model.CmdStartUnit.With("quorumd")).On(node)
-}
+func startSilentAgent(a *adviser) model.NextStep { return a.on(a.silent, problem.AgentSilent.Step) }
 
 // idlesWithQuorum reports whether voters serve, and the step below names no remedy.
 func idlesWithQuorum(a *adviser) bool {
@@ -62,9 +57,7 @@ func idlesWithQuorum(a *adviser) bool {
 }
 
 func suspensionBlocks(a *adviser) bool { return cannotReplaceMember(a) && idlesWithQuorum(a) }
-func suspensionCause(a *adviser) cause {
-	return a.withoutObstacles().after(model.VotersMissing, suspendedText(a))
-}
+func suspensionCause(a *adviser) cause { return a.withoutObstacles().after(a.suspension()) }
 
 func lockBlocks(a *adviser) (found bool) {
 	a.holder, found = a.oldHolder()
@@ -83,15 +76,13 @@ func (a *adviser) oldHolder() (model.Holder, bool) {
 
 func lockCause(a *adviser) cause {
 	h := a.holder
-	return a.withoutObstacles().after(model.WarnLockHeldLong, fmt.Sprintf("%s has held the lock (%s) since %s UTC, so no other node reboots",
-		h.Instance, h.Reason, h.Since.UTC().Format(time.DateTime)))
+	return a.withoutObstacles().after(a.is(problem.LockBlocks, say.Node(h.Instance), say.Reason(h.Reason), say.Time(h.Since)))
 }
 
 func releaseOldLock(a *adviser) model.NextStep {
 	h := a.holder
-	node := string(h.Instance)
 	if h.Reason == model.LockForOperator && a.HasVoter(h.Instance) {
-		return model.Decide("When the work on "+node+" is done, release the lock. Run on "+node, model.CmdReleaseLock.With()).On(h.Instance)
+		return a.on(h.Instance, problem.ReleaseAfterWork)
 	}
-	return model.Decide("Check that "+node+" is not about to go down. Then release its lock", model.CmdReleaseLock.With(node))
+	return a.Advise(problem.LockBlocks.Step, say.Node(h.Instance), model.CmdReleaseLock.With(string(h.Instance)).Value())
 }

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 )
@@ -94,9 +96,10 @@ func urgencyToReplace(m match) model.Urgency {
 
 func faultCause(a *adviser) cause {
 	f, own := a.faults[0], a.ownView()
-	c := own.because(f.Reason, f.Cause)
-	if c.local = f.node == a.View.Self.Instance; !c.local {
-		c.text = string(f.node) + " reports: " + model.Naming(f.node, f.Cause)
+	c := own.because(f.Reason, f.Words.Or(f.Cause))
+	c.local = f.node == a.View.Self.Instance
+	if !c.local {
+		c.text = reported(f.node, c.text)
 	}
 	var same, others []model.InstanceID
 	for _, o := range a.faults[1:] {
@@ -107,15 +110,19 @@ func faultCause(a *adviser) cause {
 		}
 	}
 	if same != nil {
-		c = c.and("; the same is true of " + model.ListOf(same))
+		c = c.and(problem.SameFault.With(say.Nodes(same)))
 	}
 	if others != nil {
-		c = c.and("; an operator is also needed on " + model.ListOf(others))
+		c = c.and(problem.OtherFaults.With(say.Nodes(others)))
 	}
-	if own.text != "" && own.text != a.fault.Cause {
-		return c.and("; " + own.text)
+	if own.text != a.fault.Words {
+		return c.and(own.text)
 	}
 	return c
+}
+
+func reported(by model.InstanceID, text say.Text) say.Text {
+	return problem.Reports.With(say.Node(by), text.From(string(by)))
 }
 
 func faultStep(a *adviser) model.NextStep {
@@ -160,7 +167,7 @@ func (a *adviser) bestOpinion() (best nodeOpinion) {
 
 func opinionCause(a *adviser) cause {
 	o, own := a.opinion, a.ownView()
-	return own.after(own.reason, string(o.node)+" reports: "+model.Naming(o.node, o.Text))
+	return own.after(a.because(own.reason, reported(o.node, o.Words.Or(o.Text))))
 }
 
 func opinionStep(a *adviser) model.NextStep { return a.opinion.Step.From(a.opinion.node) }

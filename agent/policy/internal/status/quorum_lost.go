@@ -1,9 +1,10 @@
 package status
 
 import (
-	"fmt"
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -17,7 +18,9 @@ func isRecovering(a *adviser) bool {
 	return noneServes(a) && a.Election().Recovery != model.RecoveryStep{} && a.Leaving().Reason != model.FinalBackup
 }
 
-func recoveryCause(a *adviser) cause { return a.because(model.QuorumLost, a.Election().Recovery.Text) }
+func recoveryCause(a *adviser) cause {
+	return a.is(problem.Recovering, say.Detail(a.Election().Recovery.Text))
+}
 
 func recoveryStep(a *adviser) model.NextStep { return a.RecoveryStep() }
 
@@ -25,21 +28,14 @@ func agentsMayRecover(a *adviser) bool { return a.Config.Recover }
 
 func lostQuorumCause(a *adviser) cause {
 	if ver := a.Election(); ver.Reason == model.QuorumLost { // this detail also names the instances that are not terminated
-		return a.because(ver.Reason, ver.Detail)
+		return a.is(problem.AwaitsRecovery, say.Detail(ver.Detail))
 	}
 	return diagnosedCause(a)
 }
 
-func regainQuorum(a *adviser) model.NextStep {
-	return model.Decide(a.Config.Platform.Advice.QuorumLost.With(), model.Explain(model.QuorumLost))
-}
-
 func neverHadLeader(a *adviser) bool { return a.AwaitsFirstLeader() }
 
-func startAgain(a *adviser) model.NextStep {
-	return model.Decide("This node has never seen a leader. If no client has ever written to this group, terminate this instance, "+
-		"and start again (docs/production.md, If etcd does not form)", model.Command{}).On(a.View.Self.Instance)
-}
+func startAgain(a *adviser) model.NextStep { return a.here(problem.NeverHadLeader.Step) }
 
 // lossIsHidden reports whether the quorum is lost, but this node's etcd does not confirm it.
 func lossIsHidden(a *adviser) bool {
@@ -47,16 +43,14 @@ func lossIsHidden(a *adviser) bool {
 }
 
 func hiddenLossCause(a *adviser) cause {
-	c := a.because(model.QuorumLost, "too few voters are left for a quorum, and this node's etcd does not show whether it has a leader")
+	c := a.is(problem.LossHidden)
 	if whyDown(a) == model.LeaderUnknown {
 		return c.unknown()
 	}
 	return c
 }
 
-func recoverIfDown(a *adviser) model.NextStep {
-	return model.Decide("If etcd is down, continue with the data that is left. Run on this node", advice.AllowRecovery).On(a.View.Self.Instance)
-}
+func recoverIfDown(a *adviser) model.NextStep { return a.here(problem.LossHidden.Step) }
 
 // emptyVoters returns the voters whose machines have returned without data, and how many others are left. The
 // agents of these machines respond, but know nothing of their voters.
@@ -78,12 +72,12 @@ func tooManyAreEmpty(a *adviser) bool {
 
 func emptyVotersCause(a *adviser) cause {
 	empty, _ := a.emptyVoters()
-	return a.because(model.QuorumLost, "the data of "+know.VoterNames(empty)+" is lost, so too few voters are left for a quorum")
+	return a.is(problem.VotersLostData, know.VoterNames(empty))
 }
 
 func replaceLostData(a *adviser) model.NextStep {
 	continueWaitForSilentVoters(a)
-	return regainQuorum(a)
+	return a.Advise(problem.VotersLostData.Step)
 }
 
 func allVotersAreLost(a *adviser) bool {
@@ -126,35 +120,30 @@ func nodeWithData(p *know.Pass) model.InstanceID {
 }
 
 func allLostCause(a *adviser) cause {
-	c := a.because(model.QuorumLost, "all voters are terminated")
 	switch holder := betterNode(a.Pass); {
-	case holder != "":
-		return c.and(", but " + string(holder) + " has data of etcd")
-	case a.Own == 0:
-		return c
+	case holder != "" || a.Own == 0:
+		return a.is(problem.AllVotersLost, say.Node(holder))
 	case hasLostData(a.Pass):
-		return a.because(c.reason, "this node has no data, and all other voters are terminated")
+		return a.is(problem.OwnDataLost)
 	case a.VolumeReplaced():
-		return a.because(c.reason, "all other voters are terminated, and this node has another volume than before, whose data can be old")
+		return a.is(problem.OnlyOtherVolume)
 	}
-	return c.and(", and the learner on this node can lack most of the data")
+	return a.is(problem.OnlyLearner)
 }
 
-// allLostStep names the archive first. After an interrupted recovery, its data can be newer than most backups.
 func allLostStep(a *adviser) model.NextStep {
-	archive := fmt.Sprintf("If %s.archive or %[1]s/.archive on any node has newer data than your backup, restore it on that node. If not, ", a.View.Data.Value.Dir)
-	self, hasNothing := a.View.Self.Instance, a.Own == 0 || hasLostData(a.Pass)
+	dir, hasNothing := say.File(a.View.Data.Value.Dir), a.Own == 0 || hasLostData(a.Pass)
 	switch holder := betterNode(a.Pass); {
 	case holder != "" && a.View.Group.Value.NewCluster:
-		return model.Decide("No new cluster starts next to that data. If nobody needs it, terminate "+string(holder)+". To keep it, follow the steps in", model.Explain(model.ExistingData)).On(holder)
+		return a.on(holder, problem.GiveUpHolder)
 	case holder != "":
-		return model.Decide("To see how to continue with that data, run on "+string(holder), model.CmdStatus.With()).On(holder)
+		return a.on(holder, problem.AskHolder)
 	case hasNothing && a.Config.Backups():
-		return model.Decide(archive+"restore the backup", model.CmdRecover.With())
+		return a.Advise(problem.AllVotersLost.Step, dir)
 	case hasNothing:
-		return model.Decide(archive+"run 'quorumd restore FILE' with a snapshot, because backup.url is not set. If you do not need the data, run", model.CmdBootstrap.With("--discard"))
+		return a.Advise(problem.RestoreFile, dir)
 	case a.VolumeReplaced():
-		return model.Decide("To use a backup instead, terminate this instance. To keep this data, follow the steps in", model.Explain(model.VolumeReplaced)).On(self)
+		return a.here(problem.OnlyOtherVolume.Step)
 	}
-	return model.Decide(archive+"terminate this instance, then restore the backup on another node", model.Command{}).On(self)
+	return a.here(problem.OnlyLearner.Step, dir)
 }

@@ -3,15 +3,17 @@ package status
 import (
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// This file has the situations whose cause the vital signs show. Package trouble has their evidence and their words.
+// This file has the situations whose cause the vital signs show. Package trouble has their evidence.
 
 // signs returns the row for a kind of trouble.
-func signs(kind, runbook string) Situation {
+func signs(kind *problem.Problem) Situation {
 	find := func(a *adviser) *know.Trouble {
 		if i := slices.IndexFunc(a.Troubles, func(t know.Trouble) bool { return t.Kind == kind }); i >= 0 {
 			return new(a.Troubles[i])
@@ -21,8 +23,7 @@ func signs(kind, runbook string) Situation {
 	return Situation{kind,
 		func(a *adviser) bool { t := find(a); return t != nil && a.comesFirst(t) },
 		func(a *adviser) cause { return a.troubleCause(find(a)) },
-		func(a *adviser) model.NextStep { return a.troubleStep(find(a)) },
-		runbook}
+		func(a *adviser) model.NextStep { return a.troubleStep(find(a)) }}
 }
 
 // comesFirst reports whether a trouble says more than the rows below.
@@ -68,10 +69,10 @@ func (a *adviser) troubleCause(t *know.Trouble) cause {
 	crashes := slices.ContainsFunc(a.unstable, func(v advice.UnstableVoter) bool { return isOther(v.MemberReport) })
 	hasMore := crashes || slices.ContainsFunc(a.unhealthy, isOther) || c.voters < a.capacity.Desired
 	if !hasMore && t.Step.Kind != model.StepNothing {
-		c.text = ""
+		c.text = say.Text{}
 	}
 	c.local = slices.Contains(t.Nodes, a.View.Self.Instance) && t.Effect == know.Stops
-	return c.after(t.Reason, t.Cause)
+	return c.after(a.because(t.Reason, t.Cause))
 }
 
 // withoutUnfit counts the voters as unhealthy that pass a probe only by chance. If a majority has no room on its disks,

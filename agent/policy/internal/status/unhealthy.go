@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
@@ -13,9 +15,6 @@ import (
 )
 
 // This file has the situations in which some voters are healthy, and others are not.
-
-// unknownCause is the advice if no sign explains why a voter fails.
-const unknownCause = "The cause is unknown to the agents"
 
 // firstVoter returns the condition that some voters serve, and that the step is about an unhealthy voter in this state.
 func firstVoter(is func(*adviser, know.MemberReport) bool) condition {
@@ -59,11 +58,11 @@ func quorumUnproven(a *adviser) bool {
 }
 
 func unprovenCause(a *adviser) cause {
-	return a.because(model.VotersUnhealthy, "too few voters are healthy, so etcd is probably down: "+unhealthyCause(a).text).unknown()
+	return a.is(problem.QuorumUnproven, unhealthyCause(a).text).unknown()
 }
 
 func awaitProof(a *adviser) model.NextStep {
-	return a.Wait("Wait, and "+a.Config.Platform.Advice.Refrain.With()+": the agent checks the voters again", advice.AMoment, unhealthyStep(a))
+	return a.Wait(a.Advise(problem.QuorumUnproven.Step), advice.AMoment, unhealthyStep(a))
 }
 
 // cannotCheck reports whether this agent reaches no voter, although the other agents report no
@@ -76,9 +75,7 @@ func cannotCheck(a *adviser) bool {
 	return !slices.ContainsFunc(advice.Voters(a.Pass), reached) && !slices.ContainsFunc(a.unhealthy, hasFault)
 }
 
-func cannotCheckCause(a *adviser) cause {
-	return a.because(model.VotersUnhealthy, "this node cannot check the members of etcd").unknown()
-}
+func cannotCheckCause(a *adviser) cause { return a.is(problem.CannotCheck).unknown() }
 
 func unhealthyCause(a *adviser) cause {
 	text, _ := a.explainVoters(a.unhealthy)
@@ -91,35 +88,36 @@ func unhealthyStep(a *adviser) model.NextStep {
 }
 
 // explainVoters names unhealthy voters. Its advice is about the first voter that needs an operator.
-func (a *adviser) explainVoters(unhealthy []know.MemberReport) (text string, first model.NextStep) {
-	var causes []model.Statement
+func (a *adviser) explainVoters(unhealthy []know.MemberReport) (_ say.Text, first model.NextStep) {
+	var causes []say.Statement
 	for _, v := range unhealthy {
 		cause, step := a.explainUnhealthy(v)
-		causes = append(causes, model.Statement{Node: v.Instance, Text: v.Name() + " " + cause})
+		causes = append(causes, say.Statement{Node: string(v.Instance), Text: cause})
 		if first.Kind == model.StepNothing || first.Kind == model.StepWait && step.Kind != model.StepWait {
 			first = step
 		}
 	}
-	return model.SayOnce(causes, "; "), first
+	return say.Join(say.Merge(causes)...), first
 }
 
 // explainUnhealthy returns why a voter is unhealthy, and what an operator should do.
-func (a *adviser) explainUnhealthy(v know.MemberReport) (string, model.NextStep) {
+func (a *adviser) explainUnhealthy(v know.MemberReport) (say.Text, model.NextStep) {
+	node := say.Node(v.Name())
 	if a.State.Terminated[v.Instance] {
-		return "is terminated", a.WaitFor(v.Name()+" is terminated", "Wait. The agents remove the dead member, and the group replaces the instance",
-			waits.JoinsWithin, advice.Stalled("the agents do not remove the member of "+v.Name(), ""))
+		return problem.VoterTerminated.Cause.With(node),
+			a.WaitFor(v.Name()+" is terminated", a.Advise(problem.VoterTerminated.Step), waits.JoinsWithin, a.Advise(problem.RemovalStalls, node))
 	}
-	cause, step := a.explainEtcd(v)
+	found, step := a.explainEtcd(v)
 	h, holds := disruptionOf(a.Pass, v)
 	switch {
 	case !holds:
-		return cause, step
+		return found.Cause.With(node), step
 	case h.Reason == model.LockForOperator:
-		return cause + " while an operator holds its lock", a.operatorStep(v, step)
+		return problem.UnderOperatorsLock.With(found.Cause.With(node)), a.operatorStep(v, step)
 	case a.Lasts(v.Name()+" holds the lock", downWithin(h)):
-		return fmt.Sprintf("holds the lock (%s), and %s", h.Reason, cause), step
+		return problem.HoldsLockAnd.With(node, say.Reason(h.Reason), found.Cause.With(say.Node(""))), step
 	}
-	return fmt.Sprintf("holds the lock (%s)", h.Reason), a.WaitFor(v.Name()+" holds the lock", "Wait until "+v.Name()+" has released the lock", downWithin(h), step)
+	return problem.VoterHoldsLock.Cause.With(node, say.Reason(h.Reason)), a.WaitFor(v.Name()+" holds the lock", a.Advise(problem.VoterHoldsLock.Step, node), downWithin(h), step)
 }
 
 // disruptionOf returns the slot of the lock with which a voter's node can be down now.
@@ -143,92 +141,65 @@ func downWithin(h model.Holder) time.Duration {
 // operatorStep returns the advice for a voter whose node has an operator's lock. The agents do not restart
 // its etcd, and do not release the lock.
 func (a *adviser) operatorStep(v know.MemberReport, usual model.NextStep) model.NextStep {
-	name, unit := v.Name(), a.Config.EtcdUnitName()
 	switch {
 	case v.State == know.Unresponsive:
-		return model.Run("The agent does not restart etcd under an operator's lock. Run on "+name, model.CmdRestartUnit.With(unit)).On(v.Instance)
+		return a.about(v, problem.RestartUnderLock)
 	case v.State == know.Starting && !v.Report.Running:
-		return model.Decide("When the work on "+name+" is done, start etcd. Run on "+name, model.CmdStartUnit.With(unit)).On(v.Instance)
+		return a.about(v, problem.StartAfterWork)
 	}
 	return usual
 }
 
 // explainEtcd is like explainUnhealthy, but ignores the lock.
-func (a *adviser) explainEtcd(v know.MemberReport) (string, model.NextStep) {
-	name := v.Name()
-	look := func(do string) model.NextStep {
-		return model.Decide(do+". To read etcd's log, run on "+name, advice.EtcdJournal(a.Pass)).On(v.Instance)
-	}
-	// All waits for a voter share one condition, because an etcd that keeps failing changes its state.
-	wait := func(do string, next model.NextStep) model.NextStep {
-		return a.WaitFor(name+" is unhealthy", do, advice.ARestart, next)
-	}
+func (a *adviser) explainEtcd(v know.MemberReport) (*problem.Problem, model.NextStep) {
 	if verify.IsHashing(a.Pass, v) {
-		return "hashes its data for a comparison", wait("Wait until the comparison has ended", look("Check the disk and the memory of "+name))
+		return problem.VoterHashes, a.awaitVoterState(v, problem.VoterHashes, advice.ARestart, problem.CheckHashing)
 	}
-	switch v.State {
-	case know.NoReport:
+	// An etcd that starts or stops also responds on no port for a moment.
+	switch hangs := v.State == know.Unresponsive; {
+	case v.State == know.NoReport:
 		return a.explainNoReport(v)
-	case know.Unresponsive:
-		const cause = "has an etcd that does not respond"
-		if why := a.whyNoRestart(); why != "" { // an etcd that starts or stops also responds on no port for a moment
-			restart := model.Run("The agent does not restart etcd, because "+why+". Run on "+name, model.CmdRestartUnit.With(a.Config.EtcdUnitName()))
-			return cause, a.WaitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", advice.AMoment, restart.On(v.Instance))
-		}
-		return cause, wait("Wait, because the agent on "+name+" restarts etcd",
-			model.Decide("Restart etcd. If it hangs again, read its log. Run on "+name, model.CmdRestartUnit.With(a.Config.EtcdUnitName())).On(v.Instance))
-	case know.Starting:
-		if a.Config.Platform.HasOwner {
-			return "has an etcd that is starting or stopped", wait("Wait until etcd's owner starts etcd on "+name+", unless you have stopped it there",
-				look("Check that etcd's owner is told to run it. With kubeadm, etcd.yaml must be in /etc/kubernetes/manifests"))
-		}
-		return "has an etcd that is starting or stopped", wait("Wait until etcd on "+name+" has started", look("Find out why etcd does not start"))
-	case know.Leaderless:
-		return "has an etcd without a leader", look(unknownCause)
+	case hangs && !a.Config.Force.Enabled:
+		return problem.VoterHangs, a.awaitVoterState(v, problem.VotersUnhealthy, advice.AMoment, problem.RestartWithoutKey)
+	case hangs && a.RefusesWrites():
+		return problem.VoterHangs, a.awaitVoterState(v, problem.VotersUnhealthy, advice.AMoment, problem.RestartDuringAlarm)
+	case hangs:
+		return problem.VoterHangs, a.awaitVoterState(v, problem.VoterHangs, advice.ARestart, problem.RestartHungEtcd)
+	case v.State == know.Starting:
+		return problem.VoterStarts, a.awaitVoterState(v, problem.VoterStarts, advice.ARestart, problem.FindStartError)
+	case v.State == know.Leaderless:
+		return problem.VoterWithoutLeader, a.about(v, problem.VoterWithoutLeader.Step)
 	}
-	return "has an etcd that does not respond to this node", a.WaitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", advice.AMoment,
-		look(unknownCause))
+	return problem.VotersUnhealthy, a.awaitVoterState(v, problem.VotersUnhealthy, advice.AMoment, problem.UnknownCause)
 }
 
-// whyNoRestart returns why an agent leaves an etcd alone that does not respond, or "" if it restarts it.
-func (a *adviser) whyNoRestart() string {
-	switch {
-	case !a.Config.Force.Enabled:
-		return "force_election.enabled is false"
-	case a.RefusesWrites():
-		return "the lock cannot be written during an alarm"
-	}
-	return ""
+// awaitVoterState gives all waits for a voter one condition, because an etcd that keeps failing changes its state.
+func (a *adviser) awaitVoterState(v know.MemberReport, wait *problem.Problem, limit time.Duration, next *problem.Step) model.NextStep {
+	return a.WaitFor(v.Name()+" is unhealthy", a.Advise(wait.Step, say.Node(v.Name())), limit, a.about(v, next))
 }
 
-// explainNoReport is like explainUnhealthy, for a voter whose agent reports nothing about its etcd.
+// explainNoReport is like explainEtcd, for a voter whose agent reports nothing about its etcd.
 // It suggests a termination only if the machine has been away for longer than a reboot takes. A
 // shorter failure can also be an old observation of a node that is back already.
-func (a *adviser) explainNoReport(v know.MemberReport) (string, model.NextStep) {
-	name := v.Name()
+func (a *adviser) explainNoReport(v know.MemberReport) (*problem.Problem, model.NextStep) {
 	switch {
 	case v.AuthFailed:
-		return "has an agent with which no TLS connection is possible",
-			model.Decide("Check the certificates and the clocks of this node and of "+name+". Run on both", model.CmdDoctor.With()).On(v.Instance)
+		return problem.VoterWithoutTLS, a.about(v, problem.VoterWithoutTLS.Step)
 	case v.Member == a.Own || a.View.Peers[v.Instance].Fresh(a.Now, a.Config.StaleAfter):
-		return "runs, but its etcd does not respond", a.WaitFor(name+" is unhealthy", a.Config.Platform.Advice.AwaitStart.With(name), advice.ARestart,
-			model.Decide("Find out why. Run on "+name, model.CmdDoctor.With()).On(v.Instance))
+		return problem.OnlyAgentRuns, a.awaitVoterState(v, problem.OnlyAgentRuns, advice.ARestart, problem.FindOutWhy)
 	}
 	if m, listed := a.List.Find(v.Member); listed && v.Instance == "" && m.Name == "" {
-		return "has never started", a.machineStep(v)
+		return problem.VoterNeverStarted, a.machineStep(v)
 	}
 	_, holds := disruptionOf(a.Pass, v) // the release of the lock shows that the machine has just run
-	return "does not respond", a.WaitFor(fmt.Sprint(name, " does not respond, holds the lock: ", holds), a.Config.Platform.Advice.MayReboot.With(name), know.RebootWithin, a.machineStep(v))
+	condition := fmt.Sprint(v.Name(), " does not respond, holds the lock: ", holds)
+	return problem.VoterSilent, a.WaitFor(condition, a.Advise(problem.VoterSilent.Step, say.Node(v.Name())), know.RebootWithin, a.machineStep(v))
 }
 
 // machineStep returns the advice for a voter whose machine does not respond.
 func (a *adviser) machineStep(v know.MemberReport) model.NextStep {
-	do, command := a.Config.Platform.Advice.Unresponsive.With(v.Name()), model.Explain(model.MemberUnhealthy)
-	switch {
-	case v.Instance == "":
-		do = "Check that the machine of " + v.Name() + " runs. If it has none, remove the member, with the steps in"
-	case a.Config.Platform.Hooks:
-		command = model.CmdReplaceInstance.With(string(v.Instance))
+	if v.Instance == "" {
+		return a.about(v, problem.FindMachine)
 	}
-	return model.Decide(do, command).On(v.Instance)
+	return a.about(v, problem.CheckMachine, say.Command(model.ReplaceCommand(v.Instance)))
 }

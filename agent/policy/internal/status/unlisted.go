@@ -3,6 +3,8 @@ package status
 import (
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/leave"
@@ -39,10 +41,10 @@ func (a *adviser) stayingVoter() model.InstanceID {
 }
 
 func unlistedCause(a *adviser) cause {
-	return a.ownView().after(model.WarnUnlistedVoter, "the voter "+string(a.unlistedVoter())+" is not on the list")
+	return a.ownView().after(a.is(problem.NotOnList, say.Node(a.unlistedVoter())))
 }
 
 func removeUnlisted(a *adviser) model.NextStep {
-	node, on := string(a.unlistedVoter()), a.stayingVoter()
-	return model.Decide("If the cluster should keep "+node+", add it to the list again. Otherwise run on "+string(on), model.CmdRemove.With(node)).On(on)
+	node := a.unlistedVoter()
+	return a.on(a.stayingVoter(), problem.NotOnList.Step, say.Node(node), model.CmdRemove.With(string(node)).Value())
 }

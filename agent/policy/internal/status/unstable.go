@@ -1,6 +1,7 @@
 package status
 
 import (
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 )
@@ -32,7 +33,7 @@ func crashesAndCauseBelow(a *adviser) cause {
 			c.crashing++
 		}
 	}
-	return c.withoutCrashing(a.capacity.Desired).after(c.reason, advice.CausesOf(a.unstable))
+	return c.withoutCrashing(a.capacity.Desired).after(a.because(c.reason, advice.CausesOf(a.unstable)))
 }
 
 // withoutCrashing returns the cause with the state that the cluster has without the voters in c.crashing.
@@ -48,6 +49,5 @@ func (c cause) withoutCrashing(desired int) cause {
 func stepWithoutCrashes(a *adviser) model.NextStep { return a.withoutCrashes().step }
 
 func findCrashCause(a *adviser) model.NextStep {
-	v := a.unstable[0]
-	return model.Decide("Find out why etcd crashes. It "+advice.UntilStable+". To read its log, run on "+v.Name(), advice.EtcdJournal(a.Pass)).On(v.Instance)
+	return a.about(a.unstable[0].MemberReport, problem.VoterKeepsCrashing.Step)
 }

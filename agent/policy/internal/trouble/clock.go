@@ -2,11 +2,12 @@ package trouble
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -42,15 +43,15 @@ func offset(s *survey, n *node) model.ClockOffset {
 	return model.ClockOffset{Ahead: own.Value.Ahead - median.Ahead, Margin: own.Value.Margin + median.Margin}
 }
 
-func wrongClock(s *survey, n *node) string {
-	off, direction := offset(s, n), "ahead of"
-	if !off.Exceeds(maxOffset) {
-		return ""
+func wrongClock(s *survey, n *node) finding {
+	off := offset(s, n)
+	switch {
+	case !off.Exceeds(maxOffset):
+		return finding{}
+	case off.Ahead < 0:
+		return found(problem.ClockBehind, about(-off.Ahead))
 	}
-	if off.Ahead < 0 {
-		direction = "behind"
-	}
-	return fmt.Sprintf("the clock of %s is about %s %s the others", n.name, about(off.Ahead.Abs()), direction)
+	return found(problem.ClockWrong, about(off.Ahead))
 }
 
 // untilClockIsSet gives the NTP client time after a boot. It corrects a small offset slowly.
@@ -61,19 +62,15 @@ func untilClockIsSet(s *survey, n *node) time.Duration {
 	return time.Minute
 }
 
-var setClock = explain("Compare the time of {1} with the other nodes, and start its NTP client", model.WarnClockWrong)
-
 func isEarly(rejection string) bool { return strings.HasPrefix(rejection, "is not valid before") }
 
 // earlyCertificate needs no report, because the agents cannot read each other then.
-func earlyCertificate(s *survey, n *node) string {
-	if !isEarly(rejection(s, n)) {
-		return ""
+func earlyCertificate(s *survey, n *node) finding {
+	switch {
+	case !isEarly(rejection(s, n)):
+		return finding{}
+	case s.others(n, reports) < 2:
+		return found(problem.EitherClockWrong, say.Node(s.View.Self.Instance))
 	}
-	if s.others(n, reports) < 2 {
-		return fmt.Sprintf("the certificate of %s is not valid yet, so either its clock is ahead, or that of %s is behind", n.name, s.View.Self.Instance)
-	}
-	return "the certificate of " + n.name + " is not valid yet, so the clock that has issued it is ahead of the others"
+	return found(problem.CertificateNotYetValid)
 }
-
-var compareClocks = explain("Compare the time of {1} with the other nodes, and correct the wrong clock", model.WarnClockWrong)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
@@ -56,15 +58,15 @@ func Track(p *know.Pass) {
 
 // find returns the trouble of one kind. It has no nodes if there is none.
 func (s *survey) find(k *kind) (t know.Trouble) {
-	var causes []model.Statement
+	var causes []say.Statement
 	for i := range s.nodes {
 		n := &s.nodes[i]
 		isExcused := n.works && k.effect != know.Stops
 		if isExcused || k.isSymptom && n.explained {
 			continue
 		}
-		cause := k.cause(s, n)
-		if cause == "" {
+		f := k.on(s, n)
+		if f.Problem == nil {
 			continue
 		}
 		// A cause hides its symptoms at once, so that they do not appear while it has not lasted yet.
@@ -73,16 +75,20 @@ func (s *survey) find(k *kind) (t know.Trouble) {
 		if n.explained = n.explained || isCause || hasLasted; !hasLasted {
 			continue
 		}
+		values := append([]say.Text{say.Node(n.id)}, f.values...)
 		if t.Nodes == nil {
-			t = know.Trouble{Kind: k.name, Effect: k.effect, Reason: k.reason, Warns: k.warns, Local: k.isLocal, Step: k.step(s, n)}
+			t = know.Trouble{Kind: k.Problem, Effect: k.effect, Reason: model.Reason(k.Reason), Warns: k.warns, Local: k.isLocal, Step: s.Config.Advise(f.Step, values...)}
+			if t.Step.Kind != model.StepNothing && k.Problem != problem.UserMissing { // any node can add the user
+				t.Step.Node = n.id
+			}
 		}
-		t.Nodes, causes = append(t.Nodes, n.id), append(causes, model.Statement{Node: n.id, Text: cause})
+		t.Nodes, causes = append(t.Nodes, n.id), append(causes, say.Statement{Node: n.name, Text: f.Cause.With(values...)})
 		if k.unfit != nil && k.unfit(n) {
 			t.Unfit = append(t.Unfit, n.id)
 		}
 	}
 	if t.Nodes != nil {
-		t.Cause = model.SayOnce(causes, "; ")
+		t.Cause = say.Join(say.Merge(causes)...)
 	}
 	return t
 }
@@ -95,7 +101,7 @@ func (s *survey) lasts(k *kind, n *node) bool {
 	if s.since == nil {
 		s.since = map[model.NodeTrouble]time.Time{}
 	}
-	key := model.NodeTrouble{Kind: k.name, Node: n.id}
+	key := model.NodeTrouble{Kind: k.Name, Node: n.id}
 	s.since[key] = know.TrackSince(s.State.TroubleSince[key], s.Now, true)
 	if !s.Reached(s.since[key].Add(k.after(s, n))) {
 		return false
@@ -180,32 +186,13 @@ func (s *survey) others(n *node, counts func(*node) bool) (count int) {
 func serves(n *node) bool  { return n.serves }
 func reports(n *node) bool { return n.reports }
 
-// decide returns advice about a node that ends with a command. {1} stands for the node.
-func decide(n *node, do model.Phrase, c model.Command) model.NextStep {
-	return model.Decide(do.With(n.name), c).On(n.id)
-}
-
-// readLog returns a step that ends with etcd's log.
-func readLog(do model.Phrase) stepFunc {
-	return func(s *survey, n *node) model.NextStep {
-		return decide(n, do+". To read etcd's log, run on {1}", advice.EtcdJournal(s.Pass))
-	}
-}
-
-// explain returns a step that ends with the description of a warning.
-func explain(do model.Phrase, warning string) stepFunc {
-	return func(_ *survey, n *node) model.NextStep {
-		return decide(n, do+". The steps are in", model.Explain(warning))
-	}
-}
-
 // about rounds to one digit, so that a text changes rarely, and is the same for similar nodes.
-func about(d time.Duration) time.Duration {
+func about(d time.Duration) say.Text {
 	unit := time.Minute
 	if d < time.Minute {
 		unit = time.Duration(firstDigit(int64(d)))
 	}
-	return d.Round(unit)
+	return say.Duration(d.Round(unit))
 }
 
 // aboutBytes is like about, but rounds down.

@@ -3,20 +3,20 @@ package trouble
 import (
 	"time"
 
-	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // kind is one cause of trouble.
 type kind struct {
-	name   string // of its row in the table of situations
-	effect know.Effect
-	reason model.Reason
+	*problem.Problem // its row in the table of situations
+	effect           know.Effect
 	// warns is false if the reason is a warning that only the node itself raises.
 	warns bool
-	// cause describes the evidence on a node, or returns "".
-	cause func(*survey, *node) string
-	step  stepFunc
+	// Each kind has one of these. shows reports whether a node has the evidence, and finds also chooses a case and its values.
+	shows func(*node) bool
+	finds func(*survey, *node) finding
 	// after returns how long the evidence must last. It is nil if the sign has a history of its own.
 	after func(*survey, *node) time.Duration
 	// unfit reports whether the voter must not count as healthy, even if it passes its probes. It can be nil.
@@ -27,7 +27,28 @@ type kind struct {
 	isLocal bool
 }
 
-type stepFunc func(*survey, *node) model.NextStep
+// finding is the case of a problem on one node. It is zero without evidence.
+type finding struct {
+	*problem.Problem
+	values []say.Text // besides the node
+}
+
+func found(p *problem.Problem, values ...say.Text) finding { return finding{p, values} }
+
+// If returns the finding if there is evidence for it.
+func (f finding) If(evidence bool) finding {
+	if !evidence {
+		return finding{}
+	}
+	return f
+}
+
+func (k *kind) on(s *survey, n *node) finding {
+	if k.shows != nil {
+		return found(k.Problem).If(k.shows(n))
+	}
+	return k.finds(s, n)
+}
 
 func lasting(d time.Duration) func(*survey, *node) time.Duration {
 	return func(*survey, *node) time.Duration { return d }
@@ -37,36 +58,36 @@ func always(*node) bool { return true }
 
 // kinds has causes before their symptoms. The table in package status has a row for each, in the same order.
 var kinds = []kind{
-	{name: "DiskReadOnly", effect: know.Stops, reason: model.WarnDiskFailing, warns: true, cause: readOnlyDisk, step: repairFileSystem},
-	{name: "DiskErrors", effect: know.Stops, reason: model.WarnDiskFailing, warns: true, cause: diskErrors, step: replaceDisk},
-	{name: "DiskOutOfInodes", effect: know.Stops, reason: model.WarnLowDiskSpace, warns: true, cause: noInodes, step: freeInodes, unfit: hasJustExited},
-	{name: "DiskFull", effect: know.Stops, reason: model.WarnLowDiskSpace, warns: true, cause: fullDisk, step: freeSpace, unfit: hasJustExited},
-	{name: "DiskHangs", effect: know.Stops, reason: model.WarnDiskFailing, warns: true, cause: hungDisk, step: replaceDisk, unfit: always},
-	{name: "ConfigNotRead", effect: know.Stops, reason: model.WarnEtcdFailing, cause: unreadConfig, step: restartAgent},
-	{name: "OutOfMemory", effect: know.Stops, reason: model.WarnOutOfMemory, warns: true, cause: killedForMemory, step: addMemory},
-	{name: "FilesDamaged", effect: know.Stops, reason: model.WarnEtcdFailing, cause: damagedFiles, step: giveUpFiles},
-	{name: "EtcdCannotStart", effect: know.Stops, reason: model.WarnEtcdFailing, cause: failedStart, step: correctStart},
-	{name: "EtcdFrozen", effect: know.Stops, reason: model.EtcdUnresponsive, cause: frozen, step: usualStep},
-	{name: "CertificateNotYetValid", effect: know.Stops, reason: model.WarnClockWrong, warns: true, cause: earlyCertificate, step: compareClocks},
-	{name: "UserMissing", effect: know.Stops, reason: model.WarnUserMissing, warns: true, cause: missingUser, step: addUser, after: lasting(5 * time.Second)},
-	{name: "CertificateOfPeer", effect: know.Slows, reason: model.WarnCertificateRejected, cause: rejectedPeer, step: replaceCertificate, after: lasting(15 * time.Second)},
+	{Problem: problem.DiskReadOnly, effect: know.Stops, warns: true, shows: readOnlyDisk},
+	{Problem: problem.DiskErrors, effect: know.Stops, warns: true, shows: diskErrors},
+	{Problem: problem.DiskOutOfInodes, effect: know.Stops, warns: true, shows: lacksInodes, unfit: hasJustExited},
+	{Problem: problem.DiskFull, effect: know.Stops, warns: true, shows: fullDisk, unfit: hasJustExited},
+	{Problem: problem.DiskHangs, effect: know.Stops, warns: true, shows: hungDisk, unfit: always},
+	{Problem: problem.ConfigNotRead, effect: know.Stops, shows: unreadConfig},
+	{Problem: problem.OutOfMemory, effect: know.Stops, warns: true, finds: killedForMemory},
+	{Problem: problem.FilesDamaged, effect: know.Stops, finds: damagedFiles},
+	{Problem: problem.EtcdCannotStart, effect: know.Stops, finds: failedStart},
+	{Problem: problem.EtcdFrozen, effect: know.Stops, shows: frozen},
+	{Problem: problem.CertificateNotYetValid, effect: know.Stops, warns: true, finds: earlyCertificate},
+	{Problem: problem.UserMissing, effect: know.Stops, warns: true, finds: missingUser, after: lasting(5 * time.Second)},
+	{Problem: problem.CertificateOfPeer, effect: know.Slows, finds: rejectedPeer, after: lasting(15 * time.Second)},
 
-	{name: "OpenFiles", effect: know.Slows, reason: model.WarnOpenFiles, warns: true, cause: manyFiles, step: findLeak, after: lasting(10 * time.Second), unfit: refuses},
-	{name: "MemoryShort", effect: know.Slows, reason: model.WarnOutOfMemory, warns: true, cause: waitsForMemory, step: addMemory, after: unlessDown},
-	{name: "CPUStarved", effect: know.Slows, reason: model.WarnCPUStarved, warns: true, cause: waitsForCPU, step: addCPU, after: unlessDown},
-	{name: "LargePacketsLost", effect: know.Slows, reason: model.WarnPacketLoss, warns: true, cause: losesLargePackets, step: compareMTU, after: lasting(15 * time.Second)},
-	{name: "DiskSlow", effect: know.Slows, reason: model.WarnDiskSlow, warns: true, cause: slowDisk, step: fasterDisk},
-	{name: "PacketLoss", effect: know.Slows, reason: model.WarnPacketLoss, warns: true, cause: losesPackets, step: checkNetwork, after: unlessDown},
-	{name: "NetworkSlow", effect: know.Slows, reason: model.WarnNetworkSlow, warns: true, cause: slowNetwork, step: checkNetwork, after: unlessDown},
-	{name: know.PeerPortBlocked, effect: know.Slows, reason: model.WarnPortBlocked, warns: true, cause: closedPeerPort, step: openPeerPort, after: lasting(10 * time.Second)},
-	{name: "MemberCutOff", effect: know.Slows, reason: model.VotersUnhealthy, cause: noLinks, step: findCut, after: lasting(15 * time.Second), isSymptom: true},
-	{name: "NoNewConnections", effect: know.Slows, reason: model.WarnNoNewConnections, warns: true, cause: refusesConnections, step: findRefusal, unfit: always, isSymptom: true},
-	{name: "ClientPortBlocked", effect: know.Slows, reason: model.WarnPortBlocked, warns: true, cause: closedClientPort, step: openClientPort, after: lasting(25 * time.Second), isSymptom: true, isLocal: true},
-	{name: "MemberLagging", effect: know.Slows, reason: model.WarnMemberLagging, warns: true, cause: lags, step: findLag, after: lasting(15 * time.Second), isSymptom: true},
+	{Problem: problem.OpenFiles, effect: know.Slows, warns: true, finds: manyFiles, after: lasting(10 * time.Second), unfit: refuses},
+	{Problem: problem.MemoryShort, effect: know.Slows, warns: true, finds: waitsForMemory, after: unlessDown},
+	{Problem: problem.CPUStarved, effect: know.Slows, warns: true, finds: waitsForCPU, after: unlessDown},
+	{Problem: problem.LargePacketsLost, effect: know.Slows, warns: true, finds: losesLargePackets, after: lasting(15 * time.Second)},
+	{Problem: problem.DiskSlow, effect: know.Slows, warns: true, finds: slowDisk},
+	{Problem: problem.PacketLoss, effect: know.Slows, warns: true, finds: losesPackets, after: unlessDown},
+	{Problem: problem.NetworkSlow, effect: know.Slows, warns: true, finds: slowNetwork, after: unlessDown},
+	{Problem: problem.PeerPortBlocked, effect: know.Slows, warns: true, finds: closedPeerPort, after: lasting(10 * time.Second)},
+	{Problem: problem.MemberCutOff, effect: know.Slows, finds: noLinks, after: lasting(15 * time.Second), isSymptom: true},
+	{Problem: problem.NoNewConnections, effect: know.Slows, warns: true, shows: refusesConnections, unfit: always, isSymptom: true},
+	{Problem: problem.ClientPortBlocked, effect: know.Slows, warns: true, finds: closedClientPort, after: lasting(25 * time.Second), isSymptom: true, isLocal: true},
+	{Problem: problem.MemberLagging, effect: know.Slows, warns: true, finds: lags, after: lasting(15 * time.Second), isSymptom: true},
 
-	{name: "DiskNearlyFull", effect: know.Accompanies, reason: model.WarnLowDiskSpace, warns: true, cause: nearlyFullDisk, step: freeSpaceEarly},
-	{name: "LeaderFlapping", effect: know.Accompanies, reason: model.WarnLeaderFlapping, cause: flaps, step: findStalls},
-	{name: "ClockWrong", effect: know.Accompanies, reason: model.WarnClockWrong, warns: true, cause: wrongClock, step: setClock, after: untilClockIsSet},
+	{Problem: problem.DiskNearlyFull, effect: know.Accompanies, warns: true, finds: nearlyFullDisk},
+	{Problem: problem.LeaderFlapping, effect: know.Accompanies, finds: flaps},
+	{Problem: problem.ClockWrong, effect: know.Accompanies, warns: true, finds: wrongClock, after: untilClockIsSet},
 }
 
 const whileServing = 70 * time.Second
@@ -79,6 +100,3 @@ func unlessDown(_ *survey, n *node) time.Duration {
 	}
 	return 15 * time.Second
 }
-
-// usualStep leaves the advice to the rows below.
-func usualStep(*survey, *node) model.NextStep { return model.NextStep{} }

@@ -1,23 +1,24 @@
 package trouble
 
 import (
-	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
 // hasNetworkSigns is false if no other agent responds, because packets to machines that are off are lost, too.
 func hasNetworkSigns(s *survey, n *node) bool { return s.others(n, reports) > 0 }
 
-func losesPackets(s *survey, n *node) string {
+func losesPackets(s *survey, n *node) finding {
 	loss := max(n.Network.Loss.Value, lossOnTheWayTo(s, n))
 	if loss < model.HighLoss || !hasNetworkSigns(s, n) {
-		return ""
+		return finding{}
 	}
-	return fmt.Sprintf("the network of %s loses about %d %% of the packets", n.name, percent(loss))
+	return found(problem.PacketLoss, say.Count(percent(loss)))
 }
 
 // lossOnTheWayTo returns the mean loss that the other voters have on their connections to n. It is 0 unless most
@@ -35,20 +36,15 @@ func lossOnTheWayTo(s *survey, n *node) float64 {
 	return sum / float64(witnesses)
 }
 
-func slowNetwork(s *survey, n *node) string {
+func slowNetwork(s *survey, n *node) finding {
 	trip := n.Network.RoundTrip
 	if !trip.Known || trip.Value < model.SlowRoundTrip || !hasNetworkSigns(s, n) {
-		return ""
+		return finding{}
 	}
-	return fmt.Sprintf("the network of %s is slow (a round trip to the other nodes takes about %s)", n.name, about(trip.Value))
-}
-
-func checkNetwork(s *survey, n *node) model.NextStep {
-	warning := model.WarnNetworkSlow
-	if losesPackets(s, n) != "" {
-		warning = model.WarnPacketLoss
+	if losesPackets(s, n).Problem != nil {
+		return found(problem.SlowAndLossy, about(trip.Value))
 	}
-	return explain("Check the network interface of {1}, its traffic, and its route to the other nodes", warning)(s, n)
+	return found(problem.NetworkSlow, about(trip.Value))
 }
 
 // largeLostWith returns the voters that exchange no large packets with n, in at least one direction.
@@ -62,23 +58,30 @@ func largeLostWith(s *survey, n *node) (others []model.InstanceID) {
 }
 
 // losesLargePackets names the node that takes part in most of the bad pairs.
-func losesLargePackets(s *survey, n *node) string {
+func losesLargePackets(s *survey, n *node) finding {
 	others := largeLostWith(s, n)
 	comesFirst := func(o *node) bool {
 		pairs := len(largeLostWith(s, o))
 		return pairs > len(others) || pairs == len(others) && o.name < n.name
 	}
 	if others == nil || s.others(n, comesFirst) > 0 {
-		return ""
+		return finding{}
 	}
-	to := model.ListOf(others)
 	if len(others) > 1 {
-		to = "each of " + to
+		return found(problem.LargePacketsLostToAll, say.Nodes(others))
 	}
-	return "the network drops large packets between " + n.name + " and " + to + ", as with a wrong MTU"
+	return found(problem.LargePacketsLost, say.Nodes(others))
 }
 
-var compareMTU = explain("Give {1}, the other nodes and the network between them the same MTU", model.WarnPacketLoss)
+// rejectedPeer needs another agent that this node accepts. Otherwise the fault can be in this node's own files.
+func rejectedPeer(s *survey, n *node) finding {
+	why := rejection(s, n)
+	if why == "" || isEarly(why) || s.others(n, reports) < 2 {
+		return finding{}
+	}
+	why, _, _ = strings.Cut(why, "; ")
+	return found(problem.CertificateOfPeer, say.Detail(why))
+}
 
 // rejection returns why this node rejects the certificate of another voter's agent, or "".
 func rejection(s *survey, n *node) string {
@@ -97,18 +100,4 @@ func rejection(s *survey, n *node) string {
 		}
 	}
 	return ""
-}
-
-// rejectedPeer needs another agent that this node accepts. Otherwise the fault can be in this node's own files.
-func rejectedPeer(s *survey, n *node) string {
-	why := rejection(s, n)
-	if why == "" || isEarly(why) || s.others(n, reports) < 2 {
-		return ""
-	}
-	why, _, _ = strings.Cut(why, "; ")
-	return "the certificate of " + n.name + " " + why
-}
-
-func replaceCertificate(_ *survey, n *node) model.NextStep {
-	return decide(n, "Renew or replace the certificates of {1}. To see which, run on {1}", model.CmdDoctor.With())
 }

@@ -1,9 +1,10 @@
 package trouble
 
 import (
-	"fmt"
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -45,8 +46,7 @@ func (s *survey) failedConnections(n *node) (from, to []model.InstanceID) {
 }
 
 // closedPeerPort names the end that several failed connections have in common. For a single one, it names the port.
-func closedPeerPort(s *survey, n *node) string {
-	const although = ", although its etcd runs and its agent responds"
+func closedPeerPort(s *survey, n *node) finding {
 	from, to := s.failedConnections(n)
 	failsOnlyHere := func(o *node) bool {
 		_, all := s.failedConnections(o)
@@ -54,16 +54,14 @@ func closedPeerPort(s *survey, n *node) string {
 	}
 	switch {
 	case len(from) > 1:
-		return "the peer port of " + n.name + " does not accept connections" + although
+		return found(problem.PeerPortBlocked)
 	case len(to) > 1:
-		return fmt.Sprintf("%s cannot connect to the peer ports of %s, although etcd runs there and the agents respond", n.name, model.ListOf(to))
+		return found(problem.PeerPortsUnreached, say.Nodes(to))
 	case len(from) == 1 && s.others(n, failsOnlyHere) > 0:
-		return "the peer port of " + n.name + " does not accept connections from " + string(from[0]) + although
+		return found(problem.PeerPortBlocked, say.Node(from[0]))
 	}
-	return ""
+	return finding{}
 }
-
-var openPeerPort = explain("Allow etcd's peer port between {1} and the other members, in both directions. The next restart or snapshot needs it", model.WarnPortBlocked)
 
 func reachesNone(n *node) bool {
 	return n.links.Known && n.links.Value.Member == n.member.ID && len(n.links.Value.Reaches) == 0
@@ -71,31 +69,23 @@ func reachesNone(n *node) bool {
 
 // noLinks needs agents that reach each other. The machines are then connected, and only etcd is not. If a firewall
 // drops the packets of a connection, etcd lists that link as active for many minutes, but gets no heartbeat.
-func noLinks(s *survey, n *node) string {
+func noLinks(s *survey, n *node) finding {
 	missesLeader := n.etcd.Leader == model.LeaderSeenNone && s.others(n, func(o *node) bool { return s.responds(o) && o.serves }) > 0
 	isAlone := reachesNone(n) && s.others(n, func(o *node) bool { return o.etcd.Active && o.etcd.Metrics.Answer == model.PortAnswers }) > 0
 	runs := n.etcd.Running && s.responds(n)
 	if isCutOff := missesLeader || isAlone; !isCutOff || !runs || n.serves {
-		return ""
+		return finding{}
 	}
-	cause := "etcd on " + n.name + " gets no messages from the other members, although the agents reach each other"
 	if isBehind(n) {
-		cause += "; it falls behind"
+		return found(problem.CutOffAndBehind)
 	}
-	return cause
+	return found(problem.MemberCutOff)
 }
 
-var findCut = readLog("The cause is unknown. Check the peer certificates of {1}, and what lies between it and the other members")
-
-func closedClientPort(s *survey, n *node) string {
+func closedClientPort(s *survey, n *node) finding {
 	servesThere := s.responds(n) && n.etcd.Serves && n.etcd.Running
 	isWitness := func(o *node) bool {
 		return o.id == s.View.Self.Instance && slices.Contains(o.Network.ClosedClientPorts, n.id)
 	}
-	if !servesThere || s.others(n, isWitness) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("etcd on %s serves, but its client port does not respond to %s, although the agents reach each other", n.name, s.View.Self.Instance)
+	return found(problem.ClientPortBlocked, say.Node(s.View.Self.Instance)).If(servesThere && s.others(n, isWitness) > 0)
 }
-
-var openClientPort = explain("Allow etcd's client port on {1} in the firewall", model.WarnPortBlocked)

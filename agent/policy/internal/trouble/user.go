@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/internal/problem"
 )
 
 // The errors of an etcd with authentication, for a request with a user that lacks a role, and for one without a user.
@@ -19,21 +19,13 @@ func etcdSays(s *survey, n *node, text string) bool {
 }
 
 // missingUser names no node, because each agent sees the same error.
-func missingUser(s *survey, n *node) string {
+func missingUser(s *survey, n *node) finding {
 	switch {
 	case n.id != s.View.Self.Instance:
 	case etcdSays(s, n, noUser):
-		return "etcd's authentication is on, but the agent has no user"
+		return found(problem.NoUserSet)
 	case etcdSays(s, n, denied):
-		return "etcd's authentication is on, but the agent's user does not exist, or lacks the role root"
+		return found(problem.UserMissing)
 	}
-	return ""
-}
-
-func addUser(s *survey, n *node) model.NextStep {
-	do := "As etcd's user root, run 'etcdctl user add quorumd --no-password' and 'etcdctl user grant-role quorumd root'. For a user with another name, see"
-	if etcdSays(s, n, noUser) {
-		do = "As etcd's user root, run 'etcdctl user add quorumd' and 'etcdctl user grant-role quorumd root'. Then give the agents that password, with the steps in"
-	}
-	return model.Decide(do, model.Explain(model.WarnUserMissing))
+	return finding{}
 }

@@ -99,7 +99,7 @@ func describeStored(c model.Comparison) model.ComparisonReport {
 // whyNoMajority explains why the voters with equal data do not decide.
 func whyNoMajority(p *know.Pass, alike, witnesses []model.MemberID) string {
 	names := func(keep func(model.MemberID) bool) string {
-		return know.VoterNames(slices.DeleteFunc(model.VotersOf(p.List), func(v model.Voter) bool { return !slices.Contains(alike, v.Member) || !keep(v.Member) }))
+		return know.VoterNames(slices.DeleteFunc(model.VotersOf(p.List), func(v model.Voter) bool { return !slices.Contains(alike, v.Member) || !keep(v.Member) })).String()
 	}
 	all := names(func(model.MemberID) bool { return true })
 	copies := names(func(id model.MemberID) bool { return !slices.Contains(witnesses, id) })

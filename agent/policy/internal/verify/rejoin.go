@@ -308,7 +308,7 @@ func oneAtATime(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	case !know.IsFresh(p, model.SourceGroup, g, know.LifecycleStale):
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err, Tasks: disrupt.Watch()}, true
 	case total < g.Value.Desired:
-		return model.Verdict{Reason: model.VotersMissing, Detail: p.Config.Platform.Advice.Voters(total, g.Value.Desired), Tasks: []model.Task{model.WatchGroup{Every: know.AgentDownInterval}}}, true
+		return model.Verdict{Reason: model.VotersMissing, Detail: p.VoterCount(total, g.Value.Desired).String(), Tasks: []model.Task{model.WatchGroup{Every: know.AgentDownInterval}}}, true
 	}
 	return model.Verdict{}, false
 }

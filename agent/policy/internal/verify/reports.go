@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -32,7 +33,7 @@ func IsHashing(p *know.Pass, v know.MemberReport) bool {
 }
 
 // RepairedNodes returns the nodes that have recently replaced a member because of its data, or "".
-func RepairedNodes(p *know.Pass) string {
+func RepairedNodes(p *know.Pass) say.Text {
 	var nodes []model.Voter
 	if WasRepaired(p) {
 		nodes = append(nodes, model.Voter{Instance: p.View.Self.Instance})

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -75,7 +77,7 @@ func AttachedHere(p *know.Pass) string {
 		return fmt.Sprintf("%s has the data of %s, which was member %s of cluster %s, and no member responds, so the cluster may need this data", d.Dir, r.Instance, r.Member, r.Cluster)
 	}
 	return fmt.Sprintf("%s has the data of %s, which was member %s of cluster %s, and no member responds: %s",
-		r.Volume, r.Instance, r.Member, r.Cluster, p.Config.Platform.Advice.MovedVolume.With(string(r.Instance)))
+		r.Volume, r.Instance, r.Member, r.Cluster, problem.MovedVolume.On(p.Config.Platform.Words).With(say.Node(r.Instance)))
 }
 
 // silentVoterHere describes the voter of another node whose data is on this disk, unless that voter

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -74,15 +76,22 @@ func Await(what, err string) model.Verdict {
 	if err == "" {
 		return model.Verdict{Reason: model.WitnessUnavailable, Detail: "reading " + what}
 	}
-	return AskOperator(model.WitnessUnavailable, fmt.Sprintf("no cluster starts, because this node cannot read %s: %s", what, err),
-		"Correct this error, and the nodes continue on their own. To check the permissions, run", model.CmdDoctor.With())
+	return AskOperator(problem.WitnessUnavailable, say.Name(what), say.Error(err))
 }
 
 // AskOperator returns the verdict of a node without a member that waits for an operator. The first
-// two lines of quorumd status then show the cause, and what to do.
-func AskOperator(why model.Reason, cause, do string, command model.Command) model.Verdict {
-	return model.Verdict{Reason: why, Detail: fmt.Sprintf("%s. %s: %s", cause, do, command),
-		Question: &model.Summary{Reason: why, Cause: cause, NextStep: model.Decide(do, command)}}
+// two lines of quorumd status then show the cause, and what to do. Each question belongs to one platform.
+func AskOperator(q *problem.Problem, values ...say.Text) model.Verdict {
+	why, cause, step := model.Reason(q.Reason), q.Cause.With(values...), model.Config{}.Advise(q.Step, values...)
+	return model.Verdict{Reason: why, Detail: fmt.Sprintf("%s. %s: %s", cause, step.Do, step.Command),
+		Question: &model.Summary{Reason: why, Cause: cause.String(), Diagnosis: cause, NextStep: step}}
+}
+
+// AskHere is like AskOperator, for a question that only this node has.
+func AskHere(q *problem.Problem, values ...say.Text) model.Verdict {
+	ver := AskOperator(q, values...)
+	ver.Question.Local = true
+	return ver
 }
 
 // nodeWitnesses returns the nodes of the group that have had a member. Data without a saved member

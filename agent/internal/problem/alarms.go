@@ -1,0 +1,89 @@
+package problem
+
+import "github.com/quorumd/quorumd/agent/internal/say"
+
+// The voters have different data.
+var (
+	DataDiffers     = warning("DataDiffers", Fails, wrongData, "{text}[ ({error})]", nextStepInStatus)
+	CheckLastCopy   = decide("Check that {node} runs, because its copy can be the right one. If it is lost, continue with another copy, with the steps in", explain+"DataDiffers")
+	ChooseCopy      = decide("Remove no member. Save each copy with etcdctl snapshot save, and then choose one, with the steps in", explain+"DataDiffers")
+	NoRightData     = decide("No voter with the right data is left. Restore a backup, with the steps in", explain+"DataDiffers")
+	AgreeFirst      = decide("No repair begins until the agents agree about their nodes and their cluster. Correct that first, with the steps in", given)
+	AwaitRepair     = wait("Wait, because the agent on {node} archives its data, and joins again")
+	RepairStalls    = stalled("{node} does not join again", "{node2}")
+	Repair          = run("Archive the wrong data, and get that of the majority. Run on {node}", rejoin)
+	RemoveObstacle  = decide("{node} could not join again, because {text}. Correct that. To see the next step, run", status)
+	ReleaseToRepair = decide(repairWaits, release)
+	ReleaseInAlarm  = decide(repairWaits+", even if etcd refuses that", release)
+	ReplaceBadDisk  = decide(wrongTwice+"Replace its disk together with the instance", given).onStatic(decide(wrongTwice+"Replace its disk, with the steps in", explain+"DataRepaired"))
+
+	DataRepaired = warning("DataRepaired", 0, wrongData, "the data of {nodes} was wrong, and was replaced within the last week", decide("Check the disk and the memory there", "")).
+			explained("A node has replaced its member because the data was wrong, which points to a bad disk, bad memory or a bug in etcd. The warning stays for a week. If the data of that node goes wrong again in that time, the agent leaves the repair to an operator.", "Check the kernel's log and the disk on that node. The wrong data is in `/var/lib/etcd.archive`, or in `/var/lib/etcd/.archive` if etcd has its own disk. You can move it away. After a second fault, replace the machine, or only its disk: stop quorumd and then etcd, mount an empty disk in place of the old one, correct `/etc/fstab`, and start quorumd. The node then joins again. To keep the disk for now, run `quorumd rejoin` there (docs/data.md, A second repair).")
+)
+
+const (
+	WrongCopies    say.Phrase = "the data of {nodes} differs from that of the majority"
+	DisputedCopies say.Phrase = "the data of {nodes} differs, and no majority shows which copy is right"
+	// RepairNeedsVoter goes before the step for the missing voter.
+	RepairNeedsVoter say.Phrase = "The repair of {node} begins when the missing voter has joined. {text}"
+
+	repairWaits = "The repair waits for the operator's lock on {node}. When that node stays up, release the lock there"
+	wrongTwice  = "{node} has had wrong data twice in a week, so a repair would not last. "
+	alarmRaised = "etcd has raised a CORRUPT alarm"
+	full        = "the database of {node} is full"
+)
+
+// etcd has raised a CORRUPT alarm. No text says which member it names, because that can be one whose data is right.
+var (
+	CorruptAlarm = warning("CorruptAlarm", Fails, wrongData, alarmRaised+", and refuses writes[; the alarm can name a member whose data is right]", nextStepInStatus)
+	AlarmRaised  = CorruptAlarm.or(alarmRaised, wait("Wait, and remove no member: the agents compare the data of all voters"))
+	Compare      = run("Remove no member, and compare the data", "quorumd verify")
+
+	AlarmAndDataDiffers = situation("AlarmAndDataDiffers", "DataDiffers", wrongData, alarmRaised+", and {text}", none)
+	AlarmDoesNotEnd     = situation("AlarmDoesNotEnd", "CorruptAlarm", wrongData, alarmRaised+", and the agent cannot end it[ ({error})]",
+		run("The data of all voters agrees, so end the alarm yourself", given))
+	AlarmIsOver      = situation("AlarmIsOver", "CorruptAlarm", wrongData, alarmRaised, wait("Wait: the data of all voters agrees, so the agents end the alarm"))
+	AlarmOnOnlyVoter = situation("AlarmOnOnlyVoter", "CorruptAlarm", wrongData, alarmRaised,
+		decide("No other voter is left for a comparison. Restore a backup, or accept this data and end the alarm", given))
+	AlarmAndVoterDown = situation("AlarmAndVoterDown", "CorruptAlarm", wrongData, alarmRaised+", and {node} does not serve, so its data cannot be compared",
+		decide("Start etcd on {node}. If it does not start, run there", rejoin))
+	AlarmNotCompared = situation("AlarmNotCompared", "CorruptAlarm", wrongData, alarmRaised+", and the data cannot be compared[ ({error})]",
+		decide("Remove no member. Correct this error, and compare again", "quorumd verify"))
+)
+
+// A database is full, or nearly so.
+var (
+	NearQuota = warning("NearQuota", Outage, databaseFull, "the database of member {id} ({node}) has {count} % of its quota of {size}, and etcd refuses writes at 100 %[; {size2} are in use]",
+		decide("Compact etcd's history or delete keys, or raise the quota", "")).
+		explained("A member's database file has reached 80 % of that member's quota. At 100 %, etcd refuses all writes.", "Run `quorumd status`, which shows how much of the file is in use. If much of it is free, run `quorumd defrag --all`. Otherwise set `etcd.compaction`, delete keys, or raise `etcd.quota` (docs/operate.md, A full database).")
+	FreePages    = NearQuota.or(NearQuota.Cause, decide("To free the rest, run", defragAll))
+	NoSpaceAlarm = warning("NoSpaceAlarm", 0, databaseFull, "the database of member {id} ({node}) is full, so etcd refuses writes", nextStepInStatus)
+
+	FullWithoutDetails = situation("FullWithoutDetails", "NoSpaceAlarm", databaseFull, full, decide("To see what the alarm waits for, run on {node}", status))
+	FullDefragFails    = situation("FullDefragFails", "NoSpaceAlarm", databaseFull, full+", and {node2} cannot be defragmented[: {error}]", decide("Correct this error on {node}, and the agents continue", ""))
+	FullSizeUnknown    = situation("FullSizeUnknown", "NoSpaceAlarm", databaseFull, full+", and on {node2}, {text}", wait("Wait, because the agents check the database of {node}"))
+	FindSize           = decide("Find the cause. Run on {node}", doctor)
+	UpgradeAgent       = decide("Upgrade quorumd on {node}", "")
+	CompactAndUpgrade  = decide(compactFirst+"upgrade quorumd on {node}", "")
+	FullNeedsDefrag    = situation("FullNeedsDefrag", "NoSpaceAlarm", databaseFull, full, decide("Defragment the members, and the agents end the alarm", defragAll))
+	CompactAndDefrag   = decide(compactFirst+"defragment the members", defragAll)
+	FullDefragPending  = situation("FullDefragPending", "NoSpaceAlarm", databaseFull, full+"[; {text}]", wait("Wait until the agents have defragmented the members, one after the other"))
+	DefragStalls       = stalled("{node} is not defragmented", "{node}")
+	FullAndDataDiffers = situation("FullAndDataDiffers", "DataDiffers", wrongData, "{text}, and {text2}", none)
+	FullOfHistory      = situation("FullOfHistory", "NoSpaceAlarm", databaseFull, full,
+		decide("Compact etcd's history. That ends the alarm only if history fills the database, and not live keys. Clients can then no longer read older revisions", given))
+	FullQuotaUnknown = situation("FullQuotaUnknown", "NoSpaceAlarm", databaseFull, "the database of {node} has {size} after a compaction and a defragmentation, and its quota cannot be read",
+		stepsIn("If the quota is higher, end the alarm yourself. Otherwise delete keys, or raise the quota", "NoSpaceAlarm"))
+	FullOfLiveData = situation("FullOfLiveData", "NoSpaceAlarm", databaseFull, "live data fills the quota: after a compaction and a defragmentation, the database of {node} has {size} of {size2}",
+		stepsIn("Delete keys, and quorumd status then prints the next compaction. Or raise the quota", "NoSpaceAlarm"))
+	FullAfterDeletions = FullOfLiveData.or(FullOfLiveData.Cause+"[; keys that were deleted since then keep their space until the next compaction]",
+		stepsIn("When you have deleted enough keys, compact again ({command}). Or raise the quota", "NoSpaceAlarm"))
+	NoLongerFull = situation("NoLongerFull", "NoSpaceAlarm", databaseFull, "the NOSPACE alarm is still active, although no database is full any more", wait("Wait, because the agents end the alarm"))
+	EndAlarm     = run("End the alarm yourself", given)
+	EndForOlder  = run("An agent of an older release may never end the alarm, so end it yourself", given)
+)
+
+const (
+	defragAll    = "quorumd defrag --all"
+	compactFirst = "Compact etcd's history ({command}), unless that has just happened. Then "
+)

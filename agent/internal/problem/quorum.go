@@ -1,0 +1,132 @@
+package problem
+
+import "github.com/quorumd/quorumd/agent/internal/say"
+
+// This file has the problems of a cluster in which no voter serves.
+
+// What the reports about all voters show together. {text} is SomeVoters.
+const (
+	SomeVoters      say.Phrase = "{count} of {count2} voters"
+	NotChecked      say.Phrase = "{this node}'s etcd was not checked recently[: {error}]"
+	LeadsUnverified say.Phrase = "{name} leads according to {text}; certificates or passwords prevent the check whether it commits writes"
+	CommitsNothing  say.Phrase = "{name} leads according to {text}, but commits no writes[; etcd elects another leader by itself]"
+	Inconclusive    say.Phrase = "{nodes}: certificates, passwords or an unknown response prevent the check for a leader"
+	Alarmed         say.Phrase = "{nodes}"
+	AgentsRefuse    say.Phrase = "certificates prevent requests to the agents of {nodes}"
+	NoReport        say.Phrase = "no report from {nodes}"
+	FewDisks        say.Phrase = "the data of only {text} can be read"
+	Unresponsive    say.Phrase = "etcd does not respond on {nodes}"
+	Starting        say.Phrase = "etcd is starting or stopped on {nodes}"
+	Leaderless      say.Phrase = "{text} know no leader"
+	StaleLeader     say.Phrase = "{id} still reports that it leads, but there is another leader"
+	OwnEtcdHangs    say.Phrase = "{this node}'s etcd responds on none of its ports"
+)
+
+var VotersLost = Varied{AWS: "{text} are terminated or have no data", Static: "{text} have no data"}
+
+// etcd has no leader. Where the cause is only {text}, it is one of the phrases above.
+var (
+	NoLeader        = warning("NoLeader", 0, noLeader, "{this node} has known no leader since {time}: {reason}: {text}", none)
+	AgentsRestart   = NoLeader.because("", "{text}", wait("Wait, because the agents restart etcd"))
+	FindLeaderError = decide("Find out why etcd has no leader. Run on each member", etcdLog)
+	Electing        = situation("Electing", "", noLeader, "{text}", wait("Wait, because etcd elects a leader"))
+	RestartingEtcd  = situation("RestartingEtcd", "RestartingEtcd", noLeader, "{text}", AgentsRestart.Step)
+	LeaderUnknown   = situation("LeaderUnknown", "", stateUnknown, "{text}", Down.Step)
+	Down            = situation("Down", "", noLeader, "{text}", decide("Find the cause", given))
+	NoVoterResponds = situation("NoVoterResponds", "VotersUnhealthy", noLeader, "no voter responds to {this node}", refrain("the agents check the members again"))
+	CutOff          = situation("CutOff", "VotersUnhealthy", stateUnknown, "no voter responds to {this node}, but {node} reports that etcd serves", checkThisNode)
+
+	AgentsUnreachable = situation("AgentsUnreachable", "", noLeader, "{text}", decide("Check the other machines and the network", explain+"AgentsUnreachable"))
+	StartUnknownVoter = decide("Check the other machines. "+unknownVoter+": if it was added by hand, start it, with the steps in", explain+"MemberUnhealthy")
+	AbandonUnknown    = decide(unknownVoter+", so no recovery begins. Make sure that no etcd runs there. To continue without it, run on {this node}", given)
+
+	RestartsNotAllowed = situation("RestartsNotAllowed", "", noLeader, "{text}", run("Let the agents restart etcd", forceElection))
+)
+
+const unknownVoter = "The voter at {name} belongs to no known node"
+
+// Most voters are lost.
+var (
+	QuorumLost = situation("QuorumLost", "", majorityLost, "{text}", decide("Bring a lost machine back, or let the agents continue with the data that is left", explain+"QuorumLost").
+			onStatic(decide("Bring back the data of a lost node, or restore a snapshot, with the steps in", explain+"QuorumLost")))
+	VotersLostData = situation("VotersLostData", "QuorumLost", majorityLost, "the data of {nodes} is lost, so too few voters are left for a quorum", QuorumLost.Step)
+	NeverHadLeader = situation("NeverHadLeader", "", majorityLost, "{text}",
+		decide("{This node} has never seen a leader. If no client has ever written to this group, terminate {this instance}, and start again (docs/production.md, If etcd does not form)", ""))
+	LossHidden = situation("LossHidden", "QuorumLost", majorityLost, "too few voters are left for a quorum, and {this node}'s etcd does not show whether it has a leader",
+		decide("If etcd is down, continue with the data that is left. Run on {this node}", allow))
+
+	AwaitsRecovery   = situation("AwaitsRecovery", "QuorumLost", majorityLost, "{text}", none)
+	Recovering       = situation("Recovering", "QuorumLost", majorityLost, "{text}", wait("Wait, because the agents continue with the data that is left"))
+	RecoveryStalls   = stalled("the recovery does not end", "each node")
+	EnableRecovery   = decide("To take part in the recovery, set recover.survivors to ask in quorumd.yaml. Then run on {this node}", newAgent)
+	CorrectRecovery  = decide("The recovery does not advance, so correct the error shown above. "+readAgentLog, agentLog)
+	AwaitRestore     = wait("Wait until {this node} has restored the backup")
+	RestoreStalls    = stalled("the restore does not end", "{node}")
+	AllowHere        = decide("Decide whether to continue with the data that is left. To continue, run on {this node}", allow)
+	AllowThere       = decide("Decide whether to continue with the data that is left. To continue, run on {node}", allow)
+	TerminateTheLost = decide("Terminate instances that cannot return. The agents then continue with the data that is left", explain+"QuorumLost")
+
+	// The group's tag keeps a node's data from the recovery.
+	JoinTagged       = decide("To archive the data of {this node} and join that cluster, run on {this node}", joinRestored)
+	LeaveToTagged    = decide("Leave the tag as it is. To continue with that data, terminate {this instance}", "")
+	CorrectTag       = decide("Check that no recovery has replaced this cluster with the one in the tag. Correct the tag", given)
+	ReplaceLostTag   = decide("If the cluster in the tag is lost, continue with the data of {this node}. Correct the tag", given)
+	ReplaceCopiedTag = decide("If this data is the group's own, the tag was copied. Correct the tag", given)
+
+	Recovered = warning("Recovered", 0, majorityLost, "{text}", none).
+			explained("The old cluster permanently lost its quorum. A new cluster continues with the data of this node, or with a backup that this node restored. The warning stays for a week.", "Run `quorumd status`, which shows where the data ends. If the cluster continues with its final backup, nothing is missing. Otherwise check the last writes of your applications, and repeat those that are missing. The old data is in `/var/lib/etcd.archive`.")
+	Abandoned = warning("Abandoned", Outage, majorityLost, "clients may still write to the old cluster {id}, and these writes are lost", decide("Terminate its instances as soon as EC2 can do that", given)).
+			explained("The cluster was recovered with `quorumd recover --abandon`. The abandoned instances may still run members of the old cluster. If clients write to them, these writes are lost.", "Make sure that no client reaches these instances. Terminate them as soon as EC2 can do that, with the command that `quorumd status` shows. If an instance returns before that, its node archives the old data and joins the new cluster.")
+)
+
+// The details of a recovery that name a step of their own.
+const (
+	// NotInEC2 follows the id of an instance that the group's tag lists, but EC2 does not know.
+	NotInEC2     = " (EC2 does not know it; if it no longer exists, remove its id from the value of the group's tag quorumd:cluster-id, and keep the rest)"
+	NeedsTagging = "needs ec2:CreateTags and ec2:DescribeInstances"
+)
+
+// All voters are lost. Each step names the archive first, because after an interrupted recovery, its data can be newer than most backups.
+var (
+	AllVotersLost   = situation("AllVotersLost", "QuorumLost", allLost, "all voters are terminated[, but {node} has data of etcd]", decide(archive+"restore the backup", "quorumd recover"))
+	OwnDataLost     = AllVotersLost.or("{this node} has no data, and all other voters are terminated", none)
+	OnlyOtherVolume = AllVotersLost.or("all other voters are terminated, and {this node} has another volume than before, whose data can be old",
+		decide("To use a backup instead, terminate {this instance}. To keep this data, follow the steps in", explain+"VolumeReplaced"))
+	OnlyLearner = AllVotersLost.or("all voters are terminated, and the learner on {this node} can lack most of the data",
+		decide(archive+"terminate {this instance}, then restore the backup on another node", ""))
+	RestoreFile  = decide(archive+"run 'quorumd restore FILE' with a snapshot, because backup.url is not set. If you do not need the data, run", discard)
+	AskHolder    = decide("To see how to continue with that data, run on {node}", status)
+	GiveUpHolder = decide("No new cluster starts next to that data. If nobody needs it, terminate {node}. To keep it, follow the steps in", explain+"ExistingData")
+)
+
+const (
+	archive      = "If {file}.archive or {file}/.archive on any node has newer data than your backup, restore it on that node. If not, "
+	joinRestored = "quorumd restore --join"
+	atZero       = "the group was scaled to zero while etcd has no quorum, "
+)
+
+// A node leaves while no voter serves.
+var (
+	FinalBackup = situation("FinalBackup", "", allLost, "the group was scaled to zero, and {this node} makes its last backup[: {text}]", awaitEnd("To keep the cluster, set the desired capacity above 0"))
+	LastCopy    = FinalBackup.or("{this node} has left, and no member responds to it, so it uploads its data as a backup[: {text}]",
+		wait("Wait, and do not terminate {this instance}, because it can have the last copy of the data"))
+	UploadStalls        = decide("Find out why the upload does not end, with the steps in", given)
+	EndStalls           = decide("Find out why {this instance} does not end, with the steps in", given)
+	FinalBackupComplete = situation("FinalBackupComplete", "", allLost, "the group was scaled to zero, and the final backup is complete",
+		awaitEnd("When the group needs instances again, they continue with this backup"))
+
+	StaysAtZero = situation("StaysAtZero", "ScalingToZero", majorityLost, atZero+"but {node} stays, because {node2} possibly needs its member",
+		decide("To keep the cluster, start that member, or set the desired capacity above 0. If the data on {this node} is not needed, terminate {node} with '{command}'", ""))
+	EndsWithoutQuorum = situation("EndsWithoutQuorum", "ScalingToZero", majorityLost, atZero+"so {this node}'s data is about to be lost",
+		decide("To keep the data on {this node}, set the desired capacity above 0. The agents then recover the cluster", ""))
+	UploadsAtZero  = EndsWithoutQuorum.or(atZero+"so {this node} uploads its data as a backup that may lack writes, and then ends", none)
+	UploadedAtZero = EndsWithoutQuorum.or(atZero+"so {this node} has uploaded its data as a backup that may lack writes, and ends",
+		awaitEnd("When the group has instances again, continue with 'quorumd recover'"))
+
+	LeavesAfterAllVoters = situation("LeavesAfterAllVoters", "", allLost, "", none)
+	LeavesWithoutQuorum  = situation("LeavesWithoutQuorum", "", majorityLost, "", LossHidden.Step)
+	LeavesAlone          = situation("LeavesAlone", "", stateUnknown, "{this node} is leaving, and no member responds to it[{text}]", wait("Wait, because the agent looks for the other members"))
+	ReadAllLogs          = decide("Read etcd's log on each member. If most voters are lost, follow the steps in", explain+"QuorumLost")
+)
+
+func awaitEnd(hint say.Phrase) *Step { return wait("Wait until the instance is terminated. " + hint) }

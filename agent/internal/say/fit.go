@@ -1,0 +1,116 @@
+package say
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// shortQuote is the length below which the rest of an error or a detail says nothing.
+const shortQuote = 30
+
+// Fit returns the text with at most room characters. It leaves out whole parts, the later names of a list, and
+// words of an error or a detail. It never cuts a word or a name.
+func (t Text) Fit(room int) string {
+	l := layOut(t)
+	excess := func() int { return utf8.RuneCountInString(l.String()) - room }
+	if excess() <= 0 {
+		return l.String()
+	}
+	for _, p := range l.pieces {
+		isNamedAnyway := func(o piece) bool { return o.part == 0 && strings.Contains(o.words, p.words) }
+		if p.kind == node && p.part != 0 && l.parts[p.part].rank == aside && slices.ContainsFunc(l.pieces, isNamedAnyway) {
+			l.parts[p.part].rank = filler
+		}
+	}
+	l.leaveOut(filler)
+	for i, p := range l.pieces {
+		if len(p.names) > 2 && excess() > 0 {
+			l.pieces[i].words = p.counted()
+		}
+		if p.kind == node && p.names == nil && len(p.words) > room*2/3 && excess() > 0 { // it would displace the cause
+			l.pieces[i].words = p.unnamed()
+		}
+	}
+	l.leaveOut(aside)
+	l.trimQuotes(0, excess)
+	for _, shorter := range []func(piece) string{piece.counted, piece.unnamed} {
+		for i, p := range slices.Backward(l.pieces) {
+			if p.kind == node && p.part == 0 && excess() > 0 && len(shorter(p)) < len(p.words) {
+				l.pieces[i].words = shorter(p)
+			}
+		}
+	}
+	if excess() > 0 {
+		return bothEnds(l.String(), room)
+	}
+	for r := aside; r <= filler; r++ {
+		for i, p := range l.parts {
+			if p.rank == r {
+				l.parts[i].leftOut = false
+				l.trimQuotes(i, excess)
+				l.parts[i].leftOut = excess() > 0
+			}
+		}
+	}
+	return l.String()
+}
+
+func (l *layout) leaveOut(least rank) {
+	for i, p := range l.parts {
+		l.parts[i].leftOut = p.rank >= least
+	}
+}
+
+// trimQuotes shortens the errors and details of a part while the line is too long.
+func (l *layout) trimQuotes(part int, excess func() int) {
+	for i, p := range slices.Backward(l.pieces) {
+		if p.part != part || p.kind != detail && p.kind != failure {
+			continue
+		}
+		length := utf8.RuneCountInString(p.words)
+		switch room := max(length-excess(), shortQuote); {
+		case room >= length:
+		case p.kind == detail:
+			l.pieces[i].words = bothEnds(p.words, room)
+		default:
+			l.pieces[i].words = lastWords(p.words, room)
+		}
+	}
+}
+
+func (p piece) counted() string {
+	if len(p.names) < 2 {
+		return p.words
+	}
+	return fmt.Sprintf("%s and %d more", p.names[0].words, len(p.names)-1)
+}
+
+func (p piece) unnamed() string {
+	if len(p.names) < 2 {
+		return "a node"
+	}
+	return fmt.Sprintf("%d nodes", len(p.names))
+}
+
+const gap = "..."
+
+// bothEnds shortens a sentence that is longer than room. It leaves out the later clauses if the first one fits.
+// Otherwise it also keeps the last words, because a sentence often ends with an error.
+func bothEnds(text string, room int) string {
+	all := []rune(text)
+	if end := strings.LastIndex(string(all[:room]), "; "); end >= shortQuote {
+		return text[:end]
+	}
+	head := string(all[:room*2/3])
+	head = head[:strings.LastIndex(head, " ")+1]
+	return head + lastWords(text, room-utf8.RuneCountInString(head))
+}
+
+// lastWords shortens a text that is longer than room.
+func lastWords(text string, room int) string {
+	all := []rune(text)
+	_, tail, _ := strings.Cut(string(all[len(all)-max(0, room-len(gap)):]), " ")
+	return strings.TrimSpace(gap + " " + tail)
+}

@@ -1,0 +1,95 @@
+package say
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+const (
+	first  = "etcd-payments-01.prod.example.com"
+	second = "etcd-payments-02.prod.example.com"
+)
+
+func TestString(t *testing.T) {
+	for _, c := range []struct {
+		text Text
+		want string
+	}{
+		{Phrase("{node2} has {count} of {count2}, as {node} says").With(Node("a"), Count(1), Node("b"), Count(3)), "b has 1 of 3, as a says"},
+		{Phrase("it fails[ ({count} times[, {error}])]").With(Count(3), Error("")), "it fails (3 times)"},
+		{Phrase("it fails[ ({error})]").With(), "it fails"},
+		{Phrase("{node} fails").With(), "{node} fails"},
+		{Phrase("{error}").With(Error("open {node} [x] <y>")), "open {node} [x] <y>"},
+		{Phrase("{This node} fails, so stop {this instance}").With(), "This node fails, so stop this instance"},
+		{Phrase("{This node} fails[: {text}]").With(Detail("this node is full")).From("a"), "a fails: a is full"},
+		{Phrase("{nodes}; {nodes2}").With(Nodes([]string{"a", "b", "c"}), Commas([]string{"a", "b"})), "a, b and c; a, b"},
+		{Join(Text{}, Name("x"), Detail(""), Name("y")), "x; y"},
+	} {
+		if got := c.text.String(); got != c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+		if again := c.text.Tree().Text(); again != c.text {
+			t.Errorf("%q is %q after it was published", c.text, again)
+		}
+	}
+}
+
+// TestMerge has a node whose name is also a word of the sentence.
+func TestMerge(t *testing.T) {
+	slow := func(node string, d time.Duration) Statement {
+		return Statement{node, Phrase("the disk of {node} is slow (a sync takes {duration})").With(Node(node), Duration(d))}
+	}
+	empty := func(node string) Statement { return Statement{node, Detail("this node has no data").From(node)} }
+	got := Join(Merge([]Statement{slow("a", time.Second), empty("d"), slow("b", time.Second), slow("c", time.Minute), empty("e")})...).String()
+	if want := "the disk of a and b is slow (a sync takes 1s); each of d and e has no data; the disk of c is slow (a sync takes 1m0s)"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestFit(t *testing.T) {
+	atRisk := func(causes ...Text) Text {
+		return Phrase("<2 of 3 are healthy<, and etcd stops soon>: >{text}").With(Join(causes...))
+	}
+	off := func(node string) Text { return Phrase("{node} is off").With(Node(node)) }
+	fails := func(err string) Text { return Phrase("{node} cannot start[ ({error})]").With(Node("n1"), Error(err)) }
+	silent := func(nodes ...string) Text { return Phrase("no report from {nodes}").With(Nodes(nodes)) }
+	for _, c := range []struct {
+		text Text
+		room int
+		want string
+	}{
+		{atRisk(off("n1")), 50, "2 of 3 are healthy, and etcd stops soon: n1 is off"},
+		{atRisk(off("n1")), 49, "2 of 3 are healthy: n1 is off"},
+		{atRisk(off("n1"), off("n2")), 39, "2 of 3 are healthy: n1 is off"},
+		{atRisk(off(first), off(second)), 105, "2 of 3 are healthy: " + first + " is off; " + second + " is off"},
+		{atRisk(fails("permission denied"), off("n2")), 40, "n1 cannot start (permission denied)"},
+		{fails("an I/O error"), 29, "n1 cannot start"},
+		{fails("open /" + strings.Repeat("ä", 300) + ": permission denied"), 66, "n1 cannot start (... permission denied)"},
+		{silent("n1", "n2", "n3", "n4"), 30, "no report from n1 and 3 more"},
+		{silent(first, second), 70, "no report from " + first + " and 1 more"},
+		{silent(first, second), 40, "no report from 2 nodes"},
+		{off(strings.Repeat("x", 253)), 171, "a node is off"},
+		{Detail("the disk of " + first + " is full; " + second + " is off"), 80, "the disk of " + first + " is full"},
+		{Detail("the disk of " + first + " and " + second + " is full"), 75, "the disk of " + first + " and ... is full"},
+	} {
+		if got := c.text.Fit(c.room); got != c.want {
+			t.Errorf("%q in %d characters: got %q, want %q", c.text, c.room, got, c.want)
+		}
+	}
+}
+
+// TestTreeOfAnotherAgent checks that no published text can stop an agent, or keep it busy.
+func TestTreeOfAnotherAgent(t *testing.T) {
+	doubling := Tree{Words: "x"}
+	for range 100 {
+		doubling = Tree{Words: "{text}{text}", Values: []Tree{doubling}}
+	}
+	for _, tree := range []Tree{doubling, {Words: "]>{{2}{} [<{node9"}, {Kind: from}, {Kind: from, Values: []Tree{{}}}, {Kind: "later", Values: []Tree{{}, {}}}} {
+		for room := range 50 {
+			if got := tree.Text().Fit(room); len(got) > room+len(gap) {
+				t.Errorf("got %q in %d characters", got, room)
+			}
+		}
+	}
+}

@@ -1,0 +1,221 @@
+// Package say keeps a sentence as data until it is printed: a phrase, and typed values such as nodes and figures.
+// So a sentence can be shortened, merged with others, and shown on another node, and no code reads its words.
+package say
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Phrase is a sentence, or a part of one, with these marks:
+//
+//	{node}       the first value of the kind node; {node2} is the second one
+//	{text}       another sentence
+//	{this node}  these words, or the node's name if another node shows the sentence
+//	[aside]      left out if one of its values is empty, or if the line is too long
+//	<opening>    left out before the asides are; an opening within another one is left out first of all
+type Phrase string
+
+// With returns the sentence with its values. It ignores the values of a kind for which the phrase has no mark.
+func (p Phrase) With(values ...Text) Text {
+	if p == "{text}" {
+		t, _ := valueFor("text", values, Text{})
+		return t
+	}
+	unused := func(v Text) bool { return !strings.Contains(string(p), "{"+v.mark()) }
+	return newText(phrase, string(p), slices.DeleteFunc(slices.Clone(values), unused))
+}
+
+// Text is a sentence or a value. The zero Text is empty. Texts can be compared with ==.
+type Text struct {
+	kind   string
+	words  string
+	values interface{ list() []Text } // a chain of cells, because a slice cannot be compared
+}
+
+// The kinds that are not printed as they are.
+const (
+	phrase  = ""
+	clauses = "clauses" // its words are the separator
+	from    = "from"    // its values are a node, and what that node has said
+	detail  = "detail"
+	failure = "error"
+	node    = "node"
+	nodes   = "nodes" // its words stand before the last name
+)
+
+// mark returns the name of the marks that a value fills.
+func (t Text) mark() string {
+	if t.kind == phrase || t.kind == clauses || t.kind == from || t.kind == detail {
+		return "text"
+	}
+	return t.kind
+}
+
+type cell struct {
+	last   Text
+	before interface{ list() []Text }
+}
+
+func (c cell) list() []Text { return append(Text{values: c.before}.list(), c.last) }
+
+func (t Text) list() []Text {
+	if t.values == nil {
+		return nil
+	}
+	return t.values.list()
+}
+
+func newText(kind, words string, values []Text) Text {
+	t := Text{kind: kind, words: words}
+	for _, v := range values {
+		t.values = cell{v, t.values}
+	}
+	return t
+}
+
+// The values. Each one fills the mark with its name in lower case.
+func Node[S ~string](name S) Text   { return Text{kind: node, words: string(name)} }
+func Name[S ~string](name S) Text   { return Text{kind: "name", words: string(name)} }
+func Reason[S ~string](word S) Text { return Text{kind: "reason", words: string(word)} }
+func Group(name string) Text        { return Text{kind: "group", words: name} }
+func Unit(name string) Text         { return Text{kind: "unit", words: name} }
+func File(path string) Text         { return Text{kind: "file", words: path} }
+func Command(line string) Text      { return Text{kind: "command", words: line} }
+func ID(id fmt.Stringer) Text       { return Text{kind: "id", words: id.String()} }
+func Count[N ~int | ~int64](n N) Text {
+	return Text{kind: "count", words: strconv.FormatInt(int64(n), 10)}
+}
+func Size(bytes int64) Text {
+	return Text{kind: "size", words: fmt.Sprintf("%.1f MB", float64(bytes)/1e6)}
+}
+func Duration(d time.Duration) Text { return Text{kind: "duration", words: d.String()} }
+func Time(t time.Time) Text         { return Text{kind: "time", words: t.UTC().Format(time.DateTime)} }
+
+// Nodes fills {nodes} with "a, b and c", and Commas fills it with "a, b, c".
+func Nodes[S ~string](names []S) Text  { return listOf(names, " and ") }
+func Commas[S ~string](names []S) Text { return listOf(names, ", ") }
+
+func listOf[S ~string](names []S, last string) Text {
+	t := Text{kind: nodes}
+	for _, name := range names {
+		t.words, t.values = last, cell{Node(name), t.values}
+	}
+	return t
+}
+
+// Error fills {error}. A short line keeps its last words, because these say why something has failed.
+func Error(text string) Text { return Text{kind: failure, words: text} }
+
+// Detail fills {text} with a finished sentence, as from an adapter or from an agent of an earlier release. A short
+// line keeps its first clauses, or whole words at both of its ends.
+func Detail(sentence string) Text {
+	if sentence == "" {
+		return Text{}
+	}
+	return Text{kind: detail, words: sentence}
+}
+
+// Or returns the text, or else the finished sentence.
+func (t Text) Or(sentence string) Text {
+	if t.IsEmpty() {
+		return Detail(sentence)
+	}
+	return t
+}
+
+// Join puts semicolons between the texts that are not empty. A short line leaves out the later ones.
+func Join(all ...Text) Text { return JoinBy("; ", all...) }
+
+// JoinBy is like Join, with another separator.
+func JoinBy(separator string, all ...Text) Text {
+	if all = slices.DeleteFunc(slices.Clone(all), Text.IsEmpty); len(all) == 0 {
+		return Text{}
+	}
+	return newText(clauses, separator, all)
+}
+
+// From returns a text that a node has said, as other nodes must show it.
+func (t Text) From(name string) Text {
+	if t.IsEmpty() {
+		return t
+	}
+	return newText(from, "", []Text{Node(name), t})
+}
+
+func (t Text) IsEmpty() bool     { return t.words == "" && t.values == nil }
+func (t Text) Equal(o Text) bool { return t == o }
+
+// Has reports whether the text, or a part of it, was made from a phrase.
+func (t Text) Has(p Phrase) bool {
+	return t.kind == phrase && t.words == string(p) || slices.ContainsFunc(t.list(), func(v Text) bool { return v.Has(p) })
+}
+
+// Statement is a text about one node. Node is empty if the text is about no single node.
+type Statement struct {
+	Node string
+	Text Text
+}
+
+// Merge makes one text of the statements that differ only in their node. It names all of these nodes.
+func Merge(all []Statement) []Text {
+	anyNode := Node("\x00")
+	var shapes []Text
+	subjects := map[Text][]string{}
+	for _, s := range all {
+		shape := s.Text.replace(Node(s.Node), anyNode)
+		if subjects[shape] == nil {
+			shapes = append(shapes, shape)
+		}
+		subjects[shape] = append(subjects[shape], s.Node)
+	}
+	for i, shape := range shapes {
+		names := Nodes(subjects[shape])
+		names.kind = node // it takes the place of one node
+		shapes[i] = shape.replace(anyNode, names)
+		if len(subjects[shape]) > 1 && strings.HasPrefix(shape.String(), anyNode.words) {
+			shapes[i] = Phrase("each of {text}").With(shapes[i]) // the verb is in the singular
+		}
+	}
+	return shapes
+}
+
+func (t Text) replace(old, with Text) Text {
+	switch {
+	case t == old:
+		return with
+	case t.kind == nodes:
+		return t
+	}
+	values := t.list()
+	for i, v := range values {
+		values[i] = v.replace(old, with)
+	}
+	return newText(t.kind, t.words, values)
+}
+
+// Tree is a Text as agents publish it. It contains its phrases, so an agent can show the problems of a later release.
+type Tree struct {
+	Kind   string `json:"kind,omitempty"`
+	Words  string `json:"words,omitempty"`
+	Values []Tree `json:"values,omitempty"`
+}
+
+func (t Text) Tree() Tree {
+	tree := Tree{Kind: t.kind, Words: t.words}
+	for _, v := range t.list() {
+		tree.Values = append(tree.Values, v.Tree())
+	}
+	return tree
+}
+
+func (tree Tree) Text() Text {
+	var values []Text
+	for _, v := range tree.Values {
+		values = append(values, v.Text())
+	}
+	return newText(tree.Kind, tree.Words, values)
+}
