@@ -133,7 +133,8 @@ func (a *agent) takeEffect(c *call) {
 	if errors.Is(err, errUnhealthy) { // etcd refuses for some seconds after a member has connected
 		a.m.lastFailedCall = w.now
 	}
-	if c.result = result; c.err == nil {
+	c.result = result
+	if c.err == nil {
 		c.err = err
 	}
 	if _, cluster := a.server(0); cluster != nil && a.m.delays.chance(0.8) {
@@ -257,7 +258,7 @@ func (m *machine) effectLocal(act model.Action, applied func()) error {
 	switch act := act.(type) {
 	case model.WriteRecord:
 		m.noteRecord(act.Record)
-		foreign := m.disk.record.Instance != "" && m.disk.record.Instance != m.id // the permit names its machine
+		foreign := m.hasForeignRecord() // the permit names its machine
 		m.disk.record, m.disk.allowed = act.Record, m.disk.allowed && !foreign || act.AllowEtcd
 		is := PlanIs{Instance: m.id}
 		if e := act.Record.Restart; e.Open() {
@@ -456,7 +457,10 @@ func (a *agent) moveLeader(c *cluster, call *call, from, id model.MemberID) erro
 	if c.leader == id {
 		return nil
 	}
-	if c.leader != from || !c.leaderReachable(a.m) || to == nil || !c.electable(to, c.side) || !c.host(from).linked(c.host(id)) {
+	if c.leader != from || !c.leaderReachable(a.m) {
+		return errLeader
+	}
+	if canTakeOver := to != nil && c.electable(to, c.side) && c.host(from).linked(c.host(id)); !canTakeOver {
 		return errLeader
 	}
 	_, counted := call.act.(model.RelieveLeader)

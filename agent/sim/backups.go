@@ -142,7 +142,8 @@ func (a *agent) ageBackups(polled time.Time) {
 			a.View.Peers[id] = f
 		}
 		// An upload of the log causes no poll, so read its time from the other agent.
-		if o := a.w.machine(id); f.Known() && f.Value.Log.Uploaded.Cluster != 0 && o != nil && o.agent != nil {
+		uploadsLog := f.Known() && f.Value.Log.Uploaded.Cluster != 0
+		if o := a.w.machine(id); uploadsLog && o != nil && o.agent != nil {
 			f.Value.Log.Uploaded = o.agent.View.Log.AgeAt(o.clock().Add(polled.Sub(a.m.clock())))
 			a.View.Peers[id] = f
 		}
@@ -157,7 +158,8 @@ func (w *world) checkBackups() {
 	}
 	able := slices.ContainsFunc(w.notTerminated(), func(m *machine) bool {
 		own, e := m.voter()
-		return own == c && e != nil && m.agent != nil && w.backups.uploadFault(m) == uploadsWork
+		votes := own == c && e != nil
+		return votes && m.agent != nil && w.backups.uploadFault(m) == uploadsWork
 	})
 	recent := slices.ContainsFunc(w.backups.all, func(b storedBackup) bool { return b.of == c && w.now-b.at <= 3*w.cfg.BackupEvery })
 	if able {

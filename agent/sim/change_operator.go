@@ -13,7 +13,8 @@ import (
 // scheduleChanges lets that operator work on a third of the seeds that keep their cluster and its units.
 func (w *world) scheduleChanges() {
 	rng := newStream(w.opt.Seed, forChanges, 0)
-	if w.opt.plan != nil || w.opt.Owner || w.opt.Recover || w.opt.Restore || !rng.chance(1.0/3) {
+	keepsClusterAndUnits := !w.opt.Owner && !w.opt.Recover && !w.opt.Restore
+	if w.opt.plan != nil || !keepsClusterAndUnits || !rng.chance(1.0/3) {
 		return
 	}
 	w.changes.enabled, w.changes.onlySettings = true, true

@@ -248,7 +248,11 @@ func (e EtcdEnded) check(c *Checker, _ time.Duration) {
 // check reports a terminate hook that expired although the node could have left in time. The last
 // voter is allowed to let its hook expire, because it can leave only after another node has joined.
 func (e HookEnded) check(c *Checker, at time.Duration) {
-	if e.Transition == model.TransitionTerminating && e.Expired && e.Able && !e.Last && !c.instance(e.Instance).Terminated && c.removable(at, e.Instance) {
+	expired := e.Transition == model.TransitionTerminating && e.Expired
+	if excused := !e.Able || e.Last; !expired || excused {
+		return
+	}
+	if !c.instance(e.Instance).Terminated && c.removable(at, e.Instance) {
 		c.fail(at, HookInTime, "%s's terminate hook expired while its agent ran and AWS responded", e.Instance)
 	}
 }

@@ -42,7 +42,8 @@ func (m *machine) checkFallBack() {
 	}
 	started := 0
 	for _, o := range m.w.machines {
-		if o.cluster() == c && (!o.etcd.unit.Down() && o.on || o.change.ended > since) {
+		runs, ranRecently := o.on && !o.etcd.unit.Down(), o.change.ended > since
+		if o.cluster() == c && (runs || ranRecently) {
 			started++
 		}
 	}
@@ -72,7 +73,8 @@ func (c *Checker) repairedChange(at time.Duration, e Applied) {
 			need = min(need, len(voters)-1)
 		}
 		others := slices.DeleteFunc(voters, func(m MemberIs) bool { return m.ID == e.Data || !m.Up })
-		return is.Leader == 0 || !own.Up || own.Learner || len(others) >= need
+		votes := own.Up && !own.Learner
+		return is.Leader == 0 || !votes || len(others) >= need
 	}
 	if !s.was(e.window(at, reportAge), spares) {
 		c.fail(at, QuorumKept, "%s restarts its member %s (%T), although the quorum needs its vote", e.Instance, e.Data, e.Action)
@@ -82,7 +84,10 @@ func (c *Checker) repairedChange(at time.Duration, e Applied) {
 // judgeChanges checks ServesAgain at the end of a run.
 func (w *world) judgeChanges() {
 	c := w.current()
-	if !w.changes.enabled || c == nil || w.lossReason() != "" || w.group.desired == 0 {
+	if !w.changes.enabled || c == nil {
+		return
+	}
+	if clusterEnds := w.lossReason() != "" || w.group.desired == 0; clusterEnds {
 		return
 	}
 	for _, m := range c.holders() {

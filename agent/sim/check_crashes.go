@@ -59,9 +59,10 @@ func (c *Checker) isVoluntary(at time.Duration, e Applied, s *clusterSeen, own M
 	case model.Defragment:
 		return !s.wasFull(w)
 	case model.RemoveMember:
-		serves := a.Member == own.ID && !e.Wiped && !s.wasDown(w, own.ID) && !s.wasLearner(w, own.ID)
+		serves := a.Member == own.ID && !e.Wiped && s.votedThroughout(w, own.ID)
 		endsAlarm := s.wasCorrupt(w) && (e.RejoinRequested || !c.instance(e.Instance).Terminating)
-		return serves && !loops && !endsAlarm && !c.nearDeadline(at, e)
+		isReliable := serves && !loops
+		return isReliable && !endsAlarm && !c.nearDeadline(at, e)
 	}
 	return c.allowsDisruption(e)
 }

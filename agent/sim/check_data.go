@@ -156,11 +156,15 @@ func (c *Checker) repaired(at time.Duration, e Applied, s *clusterSeen, m Member
 	}
 	w, last := c.fresh(at, e), c.data.repaired
 	c.data.repaired = e.Instance
-	if last == "" || last == e.Instance || c.instance(last).Terminating || c.instance(last).Terminated {
+	if last == "" || last == e.Instance {
+		return
+	}
+	if neverReturns := c.instance(last).Terminating || c.instance(last).Terminated; neverReturns {
 		return
 	}
 	// No node can join during an alarm, or while no majority decides.
-	cannotJoin := s.wasCorrupt(w) || e.RejoinRequested && (e.Undecided || !s.was(w, c.hasMajority))
+	rejoinsWithoutMajority := e.RejoinRequested && (e.Undecided || !s.was(w, c.hasMajority))
+	cannotJoin := s.wasCorrupt(w) || rejoinsWithoutMajority
 	complete := s.was(w, func(is ClusterIs) bool {
 		_, back := is.voterOn(last)
 		return back || c.desired.sometime(e.window(at, groupAge), func(p period[int]) bool { return len(is.voters()) >= p.is })
@@ -186,7 +190,7 @@ func (c *Checker) hasMajority(e ClusterIs) bool {
 // and that the cluster does not need that copy.
 func (c *Checker) removedOwnCopy(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
 	w := c.fresh(at, e)
-	healthy := !s.wasDown(w, m.ID) && !s.hadNoLeader(w) && !s.wasLearner(w, m.ID) && !e.Wiped
+	healthy := s.votedThroughout(w, m.ID) && !s.hadNoLeader(w) && !e.Wiped
 	if m.Instance != e.Instance || c.nearDeadline(at, e) {
 		return
 	}

@@ -46,7 +46,8 @@ func (e Applied) window(at, age time.Duration) window { return window{e.Began - 
 func (h history[T]) sometime(w window, holds func(period[T]) bool) bool {
 	until := w.until
 	for _, p := range slices.Backward(h) {
-		if p.until = until; holds(p) {
+		p.until = until
+		if holds(p) {
 			return true
 		}
 		if p.from <= w.from {
@@ -143,6 +144,11 @@ func (s *clusterSeen) wasLearner(w window, id model.MemberID) bool {
 		m, _ := is.member(id)
 		return m.Learner
 	})
+}
+
+// votedThroughout reports whether a member was up and a voter during the whole window.
+func (s *clusterSeen) votedThroughout(w window, id model.MemberID) bool {
+	return !s.wasDown(w, id) && !s.wasLearner(w, id)
 }
 
 // wasFull reports whether a NOSPACE alarm was active at some time in a window. etcd then refuses all

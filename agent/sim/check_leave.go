@@ -41,9 +41,10 @@ func (c *Checker) removalJustified(at time.Duration, e Applied, s *clusterSeen, 
 	wiped := m.Instance == e.Instance && e.Wiped
 	probed := e.window(at, c.cfg.StaleAfter)
 	discarded := e.Discarded && (s.wasDown(probed, m.ID) || c.cuts[[2]model.InstanceID{e.Instance, m.Instance}].sometime(probed, isTrue))
+	mayNeedRepair := e.RejoinRequested || s.wasCorrupt(probed) || len(c.data.differed) > 0
 	switch {
 	case terminating, wiped, discarded, s.wasLearner(c.fresh(at, e), m.ID):
-	case m.Instance == e.Instance && (e.RejoinRequested || s.wasCorrupt(probed) || len(c.data.differed) > 0):
+	case m.Instance == e.Instance && mayNeedRepair:
 		c.repaired(at, e, s, m)
 	default:
 		c.fail(at, RemovalJustified, "%s removed %s of %s, which is neither leaving nor terminated", e.Instance, m.ID, m.Instance)
@@ -85,7 +86,8 @@ const lockOutlasts = time.Minute
 // combine a removal with a check of the member's role.
 func (c *Checker) removedUnderLock(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
 	w, own := c.fresh(at, e), m.Instance == e.Instance
-	healthy := !s.wasDown(w, m.ID) && !s.hadOtherLeader(w) && !s.wasLearner(w, m.ID) && !(own && e.Wiped)
+	lostOwnData := own && e.Wiped
+	healthy := s.votedThroughout(w, m.ID) && !s.hadOtherLeader(w) && !lostOwnData
 	abandoned := !own && !slices.Contains(e.Responded.Agents, m.Instance)
 	late := at-e.Began > lockOutlasts
 	switch {
@@ -133,7 +135,10 @@ func (c *Checker) nearDeadline(at time.Duration, e Applied) bool {
 		d := p.is
 		margin := min(d.Timeout/4, maxLeaving*c.cfg.Margin) + time.Second
 		unknown := !e.Responded.Heartbeat && (!e.Responded.Group || e.Responded.Since > d.Announced)
-		return d.At > 0 && (d.Spot || d.At-p.until <= margin || unknown || d.Limit > 0 && d.Limit-p.until <= d.Timeout+margin+e.ClockAdvanced)
+		endsSoon := d.Spot || d.At-p.until <= margin
+		nearLimit := d.Limit > 0 && d.Limit-p.until <= d.Timeout+margin+e.ClockAdvanced
+		mayEndSoon := endsSoon || nearLimit || unknown
+		return d.At > 0 && mayEndSoon
 	})
 }
 
@@ -246,7 +251,9 @@ func (c *Checker) removable(at time.Duration, id model.InstanceID) bool {
 				rest++
 			}
 		}
-		if _, votes := s.voterOn(id); s.Leader == 0 || s.hadOtherLeader(w) || votes && rest < majority(len(voters)-1) {
+		_, votes := s.voterOn(id)
+		tooFewHealthy := votes && rest < majority(len(voters)-1)
+		if s.Leader == 0 || s.hadOtherLeader(w) || tooFewHealthy {
 			return false
 		}
 	}

@@ -11,7 +11,10 @@ import (
 // other voters need it to reach each other. A cut counts only if it was real, and both of its ends had
 // reported it to the agent.
 func (c *Checker) removedWithLinks(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
-	if len(e.Responded.Unlinked) == 0 || m.Instance != e.Instance || s.wasDown(e.window(at, c.cfg.StaleAfter), m.ID) || c.nearDeadline(at, e) {
+	if len(e.Responded.Unlinked) == 0 || m.Instance != e.Instance {
+		return
+	}
+	if excused := s.wasDown(e.window(at, c.cfg.StaleAfter), m.ID) || c.nearDeadline(at, e); excused {
 		return
 	}
 	w, voters, most := c.fresh(at, e), s.voters(), 0

@@ -127,7 +127,8 @@ func (e GoesDown) check(c *Checker, at time.Duration) {
 	}
 	for _, m := range in.Members {
 		o := c.instance(m.Instance)
-		if m.Instance != e.Instance && o.reboot.away && !o.Terminated && o.reboot.freed == "" {
+		isAwaited := o.reboot.away && !o.Terminated && o.reboot.freed == ""
+		if m.Instance != e.Instance && isAwaited {
 			c.fail(at, OneRebooted, "%s reboots while %s is not back yet", e.Instance, m.Instance)
 		}
 	}

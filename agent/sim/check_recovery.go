@@ -70,14 +70,17 @@ func (c *cluster) reportSuccessor(m *machine) {
 	for _, o := range c.w.notTerminated() {
 		// A node without a member takes part only after the agreement. For its offer, see newestReturned.
 		d, r := o.disk.data, o.disk.record
-		if d.cluster == old.id && !d.restored && !o.knownWrong() && r.Recovery.Open() && (r.Member != 0 || r.Recovery.Agreed) {
+		hasUsableData := d.cluster == old.id && !d.restored && !o.knownWrong()
+		takesPart := r.Recovery.Open() && (r.Member != 0 || r.Recovery.Agreed)
+		if hasUsableData && takesPart {
 			is.Best = max(is.Best, d.index)
 		}
 	}
 	is.Best = max(is.Best, c.w.newestReturned(old, m))
 	since := max(m.lastFault, m.agentStarted, m.lastFailedCall, c.w.awsFaultAt, c.w.opt.Length)
 	for _, e := range old.members {
-		if h := old.keeper(e); !e.learner && e.instance != m.id && h != nil && !h.disk.record.Recovery.Open() {
+		isOtherVoter := !e.learner && e.instance != m.id
+		if h := old.keeper(e); isOtherVoter && h != nil && !h.disk.record.Recovery.Open() {
 			is.Left++
 		}
 		if o := c.w.machine(e.instance); o != nil {
@@ -154,7 +157,8 @@ func (m *machine) reportGivingUp() {
 	is := GivesUp{Instance: m.id, Cluster: c.id, Voters: c.voters()}
 	for _, e := range c.members {
 		h := c.keeper(e)
-		if h != nil && h.id != e.instance && c.w.machine(e.instance) != nil && c.w.machine(e.instance).terminatedAt > 0 {
+		onOtherInstance := h != nil && h.id != e.instance
+		if onOtherInstance && c.w.machine(e.instance) != nil && c.w.machine(e.instance).terminatedAt > 0 {
 			continue // the guard never starts this copy of a terminated instance's disk
 		}
 		if !e.learner && (h != nil || c.mayStillStart(e)) {
@@ -172,8 +176,9 @@ func (m *machine) reportGivingUp() {
 // if its instance is terminated. Only that instance has saved that the member is its own.
 func (c *cluster) mayStillStart(e *member) bool {
 	return e.client == "" && !slices.ContainsFunc(c.w.machines, func(m *machine) bool {
-		d, r := m.disk.data, m.disk.record
-		return m.terminatedAt > 0 && (d.member == e.id && d.cluster == c.id || r.Instance == m.id && r.Member == e.id && r.Cluster == c.id)
+		r := m.disk.record
+		savedAsOwn := r.Instance == m.id && r.Member == e.id && r.Cluster == c.id
+		return m.terminatedAt > 0 && (m.hasDataOf(c, e) || savedAsOwn)
 	})
 }
 
@@ -189,7 +194,8 @@ func (c *cluster) mayStillStart(e *member) bool {
 //     acknowledged entries, or the machine's agent does not run.
 func (w *world) recoverable() *machine {
 	c := w.current()
-	if !w.cfg.Recover || c == nil || w.group.desired == 0 || !w.tagged(c.id.String()) {
+	wanted := w.cfg.Recover && w.group.desired != 0
+	if !wanted || c == nil || !w.tagged(c.id.String()) {
 		return nil
 	}
 	if slices.ContainsFunc(c.members, func(e *member) bool { return !e.learner && !e.initial && e.client == "" }) {
@@ -220,7 +226,10 @@ func (m *machine) listsUnknown() bool {
 // survivor returns this machine's member if its data can be used to recover the cluster, or nil.
 func (m *machine) survivor(c *cluster) *member {
 	e := c.find(m.disk.data.member)
-	if e == nil || m.disk.data.cluster != c.id || m.disk.data.restored || m.agent == nil || m.disk.record.Member != e.id {
+	if e == nil || m.agent == nil {
+		return nil
+	}
+	if usable := m.hasDataOf(c, e) && !m.disk.data.restored && m.disk.record.Member == e.id; !usable {
 		return nil
 	}
 	if m.disk.record.Instance != m.id {

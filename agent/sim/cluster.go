@@ -247,7 +247,7 @@ func (c *cluster) applied(host *machine, m *member) uint64 {
 // linkable returns the machine on which a member's process responds, if that machine is on the
 // given side of the network. Otherwise it returns nil.
 func (c *cluster) linkable(m *member, side int) *machine {
-	if h := c.host(m.id); h != nil && !h.etcd.paused && !h.runsWith(rejectsPeers) && h.side == side {
+	if h := c.host(m.id); h != nil && h.talksToPeers() && h.side == side {
 		return h
 	}
 	return nil
@@ -258,7 +258,9 @@ func (c *cluster) linkable(m *member, side int) *machine {
 func (c *cluster) reach(h *machine, filter func(*machine, *member) bool) int {
 	n := 0
 	for _, m := range c.members {
-		if o := c.linkable(m, h.side); !m.learner && o != nil && h.linked(o) && (filter == nil || filter(o, m)) {
+		o := c.linkable(m, h.side)
+		reachesVoter := !m.learner && o != nil && h.linked(o)
+		if reachesVoter && (filter == nil || filter(o, m)) {
 			n++
 		}
 	}
@@ -278,7 +280,8 @@ func (c *cluster) settle() {
 	c.unwedgeIfAllDown()
 	need := majority(c.voters())
 	best, side := c.largestSide()
-	quorum := best >= need && need > 0 && !c.wedged &&
+	enoughVoters := best >= need && need > 0
+	quorum := enoughVoters && !c.wedged &&
 		slices.ContainsFunc(c.members, func(m *member) bool { return c.electable(m, side) })
 	lm := c.find(c.leader)
 	leads := quorum && lm != nil && side == c.side && c.electable(lm, side)
@@ -322,7 +325,8 @@ func (c *cluster) link(quorum bool) {
 		}
 		id := m.disk.data.member
 		me := c.find(id)
-		on := quorum && m.side == c.side && !m.etcd.paused && !m.runsWith(rejectsPeers) && (lead == nil || m.linked(lead))
+		reachesQuorum := quorum && m.side == c.side && m.talksToPeers()
+		on := reachesQuorum && (lead == nil || m.linked(lead))
 		switch {
 		case me == nil && on && c.removed[id]:
 			m.stopRemoved(c)
@@ -423,7 +427,11 @@ func (c *cluster) leaderReachable(m *machine) bool {
 // serves reports whether a machine's member answers linearizable reads.
 func (c *cluster) serves(h *machine) bool {
 	m := c.find(h.disk.data.member)
-	return c.leader != 0 && m != nil && !m.learner && h.etcd.running && h.etcd.linked >= 0 && h.etcd.synced && !h.runsWith(refusesClients)
+	if isVoter := m != nil && !m.learner; !isVoter || c.leader == 0 {
+		return false
+	}
+	inSync := h.etcd.running && h.etcd.linked >= 0 && h.etcd.synced
+	return inSync && !h.runsWith(refusesClients)
 }
 
 var (

@@ -68,7 +68,9 @@ func (a *agent) compareData(task model.CompareData, runs func() bool) {
 func (a *agent) compare(list model.MemberList, task model.CompareData, runs func() bool, done func(*comparison)) {
 	c := &comparison{a: a, list: list, runs: runs, done: done, began: a.w.now}
 	c.Cluster, c.Began = list.Cluster, a.m.clock()
-	if in := a.w.cluster(list.Cluster); task.AfterWrite && in != nil && in.leaderReachable(a.m) && !in.refusesWrites() && !in.secured {
+	in := a.w.cluster(list.Cluster)
+	sendsWrite := task.AfterWrite && in != nil && in.leaderReachable(a.m)
+	if sendsWrite && in.agentsMayWrite() {
 		in.index++
 	}
 	c.after(0, func() {
@@ -210,7 +212,8 @@ func (a *agent) publishVerify(r model.VerifyReport, now time.Time) {
 	was := a.verify
 	a.verify = r
 	a.reportFindings(was.Findings, r.Findings)
-	otherState := was.Comparing != r.Comparing || was.Rejoins != r.Rejoins || was.Released != r.Released || was.Repaired != r.Repaired || was.Refusal != r.Refusal
+	otherRepair := was.Rejoins != r.Rejoins || was.Repaired != r.Repaired || was.Refusal != r.Refusal
+	otherState := was.Comparing != r.Comparing || was.Released != r.Released || otherRepair
 	if otherState || !was.Own.Ended.Equal(r.Own.Ended) || !slices.Equal(was.Findings, r.Findings) {
 		a.w.touch(model.SourcePeers)
 	}

@@ -34,6 +34,9 @@ func (a corruptAlarm) names(id model.MemberID) bool { return a.active && a.membe
 // refusesWrites reports whether an alarm keeps etcd from storing a key.
 func (c *cluster) refusesWrites() bool { return c.noSpace || c.corrupt.active }
 
+// agentsMayWrite reports whether neither an alarm nor a missing password keeps the agents from writing.
+func (c *cluster) agentsMayWrite() bool { return !c.refusesWrites() && !c.secured }
+
 // copy returns the data on the machine's disk.
 func (m *machine) copy() Copy {
 	if c := m.cluster(); c != nil {

@@ -225,7 +225,7 @@ func (c *cluster) checkData(unnamed bool) {
 func (c *cluster) comparisonsWork(since time.Duration) bool {
 	return c.voters() > 1 && !c.secured && !slices.ContainsFunc(c.members, func(e *member) bool {
 		h := c.host(e.id)
-		return !e.learner && (h == nil || !c.serves(h) || !h.agentSound(since) || len(h.unreadablePeers) > 0 || h.hashes.disturbed(since))
+		return !e.learner && (!c.servesSoundly(h, since) || h.hashes.disturbed(since))
 	})
 }
 
@@ -235,7 +235,9 @@ func (c *cluster) canRepair() bool {
 	w := c.w
 	wrong := slices.DeleteFunc(slices.Clone(c.members), func(e *member) bool { return c.copies[e.id] == Copy{} })
 	complete := c.voters() == len(c.members) && c.voters() >= max(3, w.group.desired, len(w.notTerminated()))
-	if !w.cfg.Verify.Repair || len(wrong) != 1 || !complete || w.data.outvoted[Copy{}] || !w.awsSound(w.now-time.Minute) {
+	onlyOneDiffers := len(wrong) == 1 && !w.data.outvoted[Copy{}]
+	mayBegin := w.cfg.Verify.Repair && complete && w.awsSound(w.now-time.Minute)
+	if !onlyOneDiffers || !mayBegin {
 		return false
 	}
 	m := c.host(wrong[0].id)
@@ -243,5 +245,9 @@ func (c *cluster) canRepair() bool {
 	// No node may change the members while another agent has another list.
 	listsDiffer := slices.ContainsFunc(w.notTerminated(), func(o *machine) bool { return o.agent != nil && !slices.Equal(o.node.list, m.node.list) })
 	needsOperator := w.check.repairedRecently(w.now, m.id, m.disk.volume) || !c.witnessesDecide()
-	return !needsOperator && !locked && !listsDiffer && m.name == "" && m.target == model.TargetInService && !m.noAWS && m.node.wrong == nil
+	if needsOperator || locked || listsDiffer {
+		return false
+	}
+	canJoinAgain := m.name == "" && !m.noAWS && m.node.wrong == nil
+	return canJoinAgain && m.target == model.TargetInService
 }

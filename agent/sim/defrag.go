@@ -72,7 +72,9 @@ func (w *world) planDefrags() {
 func (w *world) defragment(m *machine) {
 	for _, o := range w.machines {
 		// A member can be removed while it is defragmented. The cluster then does not depend on it.
-		if o != m && o.isListed() && o.etcd.running && o.etcd.paused && w.now < o.defragUntil && o.disk.data.cluster == m.disk.data.cluster {
+		isPeer := o != m && o.disk.data.cluster == m.disk.data.cluster
+		defragments := o.etcd.running && o.etcd.paused && w.now < o.defragUntil
+		if isPeer && defragments && o.isListed() {
 			w.check.fail(w.now, OneDisrupted, "%s and %s defragment their members at the same time", o.id, m.id)
 		}
 	}

@@ -38,8 +38,29 @@ func (m *machine) dataDir() model.Data {
 
 // guarded reports whether the guard in etcd's unit prevents etcd from starting at boot.
 func (m *machine) guarded() bool {
-	return !m.disk.allowed || m.disk.record.Instance != "" && m.disk.record.Instance != m.id || m.unmounted ||
-		m.disk.record.Replaced(m.dataDir()) || m.disk.record.WrongStart != nil || m.disk.files.moved || m.disk.files.fencedOff(m.disk.record.Cluster)
+	d := m.disk
+	if permitted := d.allowed && !m.hasForeignRecord(); !permitted {
+		return true
+	}
+	if lacksVolume := m.unmounted || d.record.Replaced(m.dataDir()); lacksVolume {
+		return true
+	}
+	return d.record.WrongStart != nil || d.files.moved || d.files.fencedOff(d.record.Cluster)
+}
+
+// hasForeignRecord reports whether the agent of another instance has saved the record on this machine's disk.
+func (m *machine) hasForeignRecord() bool {
+	return m.disk.record.Instance != "" && m.disk.record.Instance != m.id
+}
+
+// hasDataOf reports whether the machine's data directory is that of a member.
+func (m *machine) hasDataOf(c *cluster, e *member) bool {
+	return m.disk.data.member == e.id && m.disk.data.cluster == c.id
+}
+
+// hasLiveDataOf is like hasDataOf, but ignores data from a snapshot, or from the volume of a terminated instance.
+func (m *machine) hasLiveDataOf(c *cluster, e *member) bool {
+	return m.hasDataOf(c, e) && !m.disk.data.restored && !m.disk.data.returned
 }
 
 // snapshot returns a copy of the machine's volume.

@@ -66,7 +66,9 @@ func (a *agent) etcdReport() model.EtcdReport {
 	a.advanceOne(model.SourceLocalEtcd)
 	a.advanceOne(model.SourceUnit)
 	v := &a.View
-	w := model.EtcdReport{Known: v.LocalEtcd.Known() && v.Unit.Known(), LocalEtcd: v.LocalEtcd.Value, Disk: !a.m.disk.data.empty() && a.m.disk.data.member == a.m.disk.record.Member && !a.m.disk.data.restored}
+	d := a.m.disk
+	hasOwnData := !d.data.empty() && d.data.member == d.record.Member && !d.data.restored
+	w := model.EtcdReport{Known: v.LocalEtcd.Known() && v.Unit.Known(), LocalEtcd: v.LocalEtcd.Value, Disk: hasOwnData}
 	if w.Known {
 		w.Age = a.m.clock().Sub(v.LocalEtcd.At)
 		w.Active, w.Running = v.Unit.Value.Active == "active", !v.Unit.Value.Down()
@@ -217,7 +219,9 @@ func (m *machine) reportIfStillStopped() {
 	}
 	boot, gen := m.boot, m.etcd.gen // gen changes when etcd starts or stops again
 	m.w.after(maxStopped, func() {
-		if m.on && m.boot == boot && m.agent != nil && m.w.now-m.agentStarted > 10*time.Minute && m.etcd.unit.Stopped() && m.etcd.gen == gen {
+		stillStopped := m.stillInBoot(boot) && m.etcd.unit.Stopped() && m.etcd.gen == gen
+		agentHadTime := m.agent != nil && m.w.now-m.agentStarted > 10*time.Minute
+		if stillStopped && agentHadTime {
 			m.w.report(StillStopped{Instance: m.id})
 		}
 	})

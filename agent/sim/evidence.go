@@ -89,14 +89,17 @@ func (c *comparison) shown(isWitness func(model.MemberID) bool) (found evidence,
 		same, votes, others := 0, 0, map[Copy]int{}
 		for _, o := range c.Hashes {
 			theirs := c.copies[o.Member]
-			switch comparable := h.Behind && o.Hashed || h.Hashed && o.Hashed && h.Compacted == o.Compacted; {
+			sameRangeHashed := h.Hashed && o.Hashed && h.Compacted == o.Compacted
+			switch comparable := h.Behind && o.Hashed || sameRangeHashed; {
 			case !comparable:
 			case theirs == own:
-				if same++; !w.isOutvoted(o.Member) && isWitness(o.Member) {
+				same++
+				if !w.isOutvoted(o.Member) && isWitness(o.Member) {
 					votes++
 				}
 			case hasSay(o.Member):
-				if d.Other = o.Member; isWitness(o.Member) {
+				d.Other = o.Member
+				if isWitness(o.Member) {
 					others[theirs]++
 				}
 			}

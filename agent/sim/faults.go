@@ -206,7 +206,8 @@ func (w *world) causeOneOf(all []fault) {
 	}
 	n := w.rng.IntN(total)
 	for _, f := range all {
-		if n -= f.weight; n >= 0 {
+		n -= f.weight
+		if n >= 0 {
 			continue
 		}
 		if f.lethal && w.fragile() && !w.chance(0.04) {

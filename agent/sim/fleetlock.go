@@ -39,7 +39,7 @@ func (c *client) runAfter(d time.Duration, f func()) {
 	c.step++
 	wait := c.step
 	c.m.w.after(d, func() {
-		if c.on && c.m.on && c.m.boot == boot && c.step == wait {
+		if c.on && c.m.stillInBoot(boot) && c.step == wait {
 			f()
 		}
 	})
@@ -100,23 +100,26 @@ func (m *machine) checkRefused(since, ableSince time.Duration) {
 	const pause = 5 * time.Second
 	m.w.after(pause, func() {
 		c := m.w.current()
-		if m.sys.refusedAt != since || m.agentStarted > since || m.agent == nil || c == nil {
+		if m.sys.refusedAt != since || !m.agentRanSince(since) || c == nil {
 			if m.sys.refusedAt == since {
 				m.sys.refusedAt = 0
 			}
 			return
 		}
 		held := slices.ContainsFunc(c.lock.holders, func(h model.Holder) bool {
-			return h.Instance == m.id && h.Boot == m.bootID() && h.Reason == model.LockForFleetLock && h.Phase == model.InProgress
+			ofThisBoot := h.Instance == m.id && h.Boot == m.bootID()
+			return ofThisBoot && h.Reason == model.LockForFleetLock && h.Phase == model.InProgress
 		})
+		logindBusy := m.sys.unresponsive || m.sys.shuttingDown
 		switch {
 		case !held:
 			m.sys.refusedAt = 0
 			return
-		case m.sys.unresponsive || m.sys.shuttingDown || c.leader == 0 || c.refusesWrites(), m.undoes():
+		case logindBusy || c.leader == 0 || c.refusesWrites(), m.undoes():
 			ableSince = m.w.now
 		}
-		if ableSince = max(ableSince, m.lastFault); m.w.now > ableSince+idleLimit {
+		ableSince = max(ableSince, m.lastFault)
+		if m.w.now > ableSince+idleLimit {
 			m.w.report(RefusedKeepsSlot{Instance: m.id, Since: since})
 			return
 		}

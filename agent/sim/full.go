@@ -196,12 +196,19 @@ func (c *cluster) watchAlarm(raisedAt int64) {
 // defragmentation, and nothing has hindered the agents since a given time.
 func (c *cluster) alarmCanEnd(since time.Duration) bool {
 	mayDefragment := c.w.cfg.Defrag.FreePercent > 0 || c.contents.requested
-	return c.leader != 0 && !c.secured && len(c.lock.holders) == 0 && !slices.ContainsFunc(c.members, func(e *member) bool {
+	if c.leader == 0 || c.secured || len(c.lock.holders) > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(c.members, func(e *member) bool {
 		h := c.host(e.id)
-		if e.learner || h == nil || !c.serves(h) || !h.agentSound(since) || len(h.unreadablePeers) > 0 {
+		if e.learner || !c.servesSoundly(h, since) {
 			return true
 		}
-		return h.fills(h.disk.data.grown, 88) && (!mayDefragment || h.fills(c.contents.size, 88) || !h.fitsSecondDatabase())
+		if isFull := h.fills(h.disk.data.grown, 88); !isFull {
+			return false
+		}
+		canShrink := mayDefragment && !h.fills(c.contents.size, 88) && h.fitsSecondDatabase()
+		return !canShrink
 	})
 }
 

@@ -238,7 +238,9 @@ func (g *group) scheduleExpiry(i *item, h model.Hook) {
 		// decide what happens to such a disk.
 		unclear := m.disk.record.Member == 0 && !m.w.hasLeader() // no member can say whose data it is
 		foreign := (m.disk.record.Instance != m.id || unclear) && !m.disk.data.empty()
-		last := m.w.lastVoter(m) || m.onlyVoterUntil > 0 && m.w.now-m.onlyVoterUntil < 5*time.Second || m.disk.record.Recovery.Open() || foreign
+		justGotSuccessor := m.onlyVoterUntil > 0 && m.w.now-m.onlyVoterUntil < 5*time.Second
+		onlyVoter := m.w.lastVoter(m) || justGotSuccessor
+		last := onlyVoter || m.disk.record.Recovery.Open() || foreign
 		able := m.w.hadTimeForHook(m, i.opened, h.Timeout)
 		g.w.logf(m.id, "hook %s expires (the agent had time to complete it: %t, last voter: %t)", h.Name, able, last)
 		g.w.report(HookEnded{Instance: m.id, Transition: h.Transition, Expired: true, Able: able, Last: last})

@@ -48,12 +48,12 @@ func (w *world) lossReason() string {
 	left := 0
 	for _, e := range c.members {
 		for _, m := range w.notTerminated() {
-			holds := m.disk.data.member == e.id && m.disk.data.cluster == c.id && !m.disk.data.restored && !m.disk.data.returned
-			if owner := m.disk.record.Instance; owner != "" && owner != m.id {
+			if m.hasForeignRecord() {
 				continue // only an operator can attach this volume to its own instance
 			}
-			pr := m.disk.record.Proposal
-			unstarted := e.client == "" && m.disk.record.Instance == m.id && m.disk.data.empty() && pr != nil && memberID(m.peerURL(), pr.Token()) == e.id
+			holds, pr := m.hasLiveDataOf(c, e), m.disk.record.Proposal
+			awaitsFirstStart := e.client == "" && m.disk.record.Instance == m.id && m.disk.data.empty()
+			unstarted := awaitsFirstStart && pr != nil && memberID(m.peerURL(), pr.Token()) == e.id
 			if !e.learner && (holds || unstarted) {
 				left++
 				break
@@ -71,7 +71,10 @@ func (w *world) lossReason() string {
 func (w *world) lostBeforeStart() string {
 	for _, m := range w.machines {
 		pr := m.disk.record.Proposal
-		if pr == nil || m.disk.record.Instance != m.id || !w.tagged(pr.ClusterID().String()) && !pr.Committed {
+		if pr == nil || m.disk.record.Instance != m.id {
+			continue
+		}
+		if isBinding := w.tagged(pr.ClusterID().String()) || pr.Committed; !isBinding {
 			continue
 		}
 		left := 0
@@ -95,7 +98,9 @@ func (w *world) tagged(id string) bool {
 // lastVoter reports whether a machine has the only voter, and the desired capacity is not 0.
 func (w *world) lastVoter(m *machine) bool {
 	for _, c := range w.clusters {
-		if e := c.find(m.disk.data.member); e != nil && !e.learner && c.voters() == 1 && w.group.desired > 0 {
+		e := c.find(m.disk.data.member)
+		isOnlyVoter := e != nil && !e.learner && c.voters() == 1
+		if isOnlyVoter && w.group.desired > 0 {
 			return true
 		}
 	}
@@ -107,8 +112,14 @@ func (w *world) lastVoter(m *machine) bool {
 func (w *world) hadTimeForHook(m *machine, opened, timeout time.Duration) bool {
 	window := min(timeout, min(w.cfg.Margin, timeout/4)+40*time.Second)
 	from := max(opened, w.now-window)
-	return m.agent != nil && w.connected(m) && m.agentStarted < from && max(m.lastFault, m.lastFailedCall) < from && w.awsSound(from) &&
-		!m.noAWS && !m.noIMDS && !m.slow && m.suspendedUntil < from && !slices.ContainsFunc(w.clusters, func(c *cluster) bool { return c.secured })
+	agentRan := m.agent != nil && m.agentStarted < from
+	hadFault := max(m.lastFault, m.lastFailedCall, m.suspendedUntil) >= from
+	hasFault := m.noAWS || m.noIMDS || m.slow
+	if !agentRan || hadFault || hasFault {
+		return false
+	}
+	needsPassword := slices.ContainsFunc(w.clusters, func(c *cluster) bool { return c.secured })
+	return w.connected(m) && w.awsSound(from) && !needsPassword
 }
 
 // connected reports whether a machine reaches a member that serves. A node that is cut off cannot
@@ -125,7 +136,8 @@ func (w *world) connected(m *machine) bool {
 
 // awsSound reports whether AWS has had no fault since a given time.
 func (w *world) awsSound(since time.Duration) bool {
-	return w.awsFaultAt < since && !w.awsDown && !w.throttled && !w.anyZoneDown()
+	hasFault := w.awsDown || w.throttled || w.anyZoneDown()
+	return w.awsFaultAt < since && !hasFault
 }
 
 // problems lists what prevents the cluster from being healthy and complete.

@@ -30,7 +30,8 @@ func (e VoterEnds) check(c *Checker, at time.Duration) {
 // reportVoterEnds is called when a node completes its terminate hook.
 func (m *machine) reportVoterEnds() {
 	_, e := m.voter()
-	if c := m.cluster(); (e != nil || m.outlivesCluster()) && m.w.cfg.BackupEvery != 0 && !m.disk.data.restored {
+	hasLastData := e != nil || m.outlivesCluster()
+	if c := m.cluster(); hasLastData && m.w.cfg.BackupEvery != 0 && !m.disk.data.restored {
 		m.w.report(VoterEnds{Instance: m.id, Cluster: c.id, Index: m.snapshot().data.index, Saved: m.w.backups.newest(c.id).Index})
 	}
 }
@@ -39,12 +40,14 @@ func (m *machine) reportVoterEnds() {
 // for so long that no recent observation can show them.
 func (m *machine) outlivesCluster() bool {
 	c, d := m.cluster(), m.disk
-	if c == nil || c.find(d.data.member) != nil || d.record.Member != d.data.member || d.record.Instance != m.id {
+	isOwnData := d.record.Member == d.data.member && d.record.Instance == m.id
+	if c == nil || c.find(d.data.member) != nil || !isOwnData {
 		return false
 	}
 	return !slices.ContainsFunc(c.members, func(e *member) bool {
 		host := m.w.machine(e.instance)
-		return !e.learner && (host == nil || host.terminatedAt == 0 || m.w.now-host.terminatedAt < m.w.cfg.StaleAfter)
+		longGone := host != nil && host.terminatedAt != 0 && m.w.now-host.terminatedAt >= m.w.cfg.StaleAfter
+		return !e.learner && !longGone
 	})
 }
 
@@ -93,8 +96,11 @@ const awaitedFor = time.Minute
 func (w *world) newestReturned(c *cluster, builder *machine) (index uint64) {
 	for _, m := range w.notTerminated() {
 		d, shown := m.disk.data, m.launchedAt+awaitedFor < builder.agreedAt
-		offered := !d.restored && m.disk.record.Recovery.Open() && (shown || slices.Contains(builder.agreedWith, m.id))
-		if d.cluster == c.id && !m.knownWrong() && (offered || d.returned && shown && m.terminatingSince == 0) {
+		knownToBuilder := shown || slices.Contains(builder.agreedWith, m.id)
+		offered := !d.restored && m.disk.record.Recovery.Open() && knownToBuilder
+		awaited := d.returned && shown && m.terminatingSince == 0
+		hasUsableData := d.cluster == c.id && !m.knownWrong()
+		if hasUsableData && (offered || awaited) {
 			index = max(index, d.index)
 		}
 	}

@@ -133,8 +133,10 @@ func (w *world) attend(m *machine) bool {
 		m.lastFault = w.now
 		f.repair()
 	}
-	switch c := m.cluster(); {
-	case m.on && m.agent != nil && c != nil && c.leader == 0 && c.refuses(m.version) != "": // both journals say so
+	c := m.cluster()
+	etcdTooOld := c != nil && c.leader == 0 && c.refuses(m.version) != ""
+	switch {
+	case m.on && m.agent != nil && etcdTooOld: // both journals say so
 		m.logf("an operator installs a newer etcd")
 		m.version, m.lastFault = newest(c.minVersion), w.now
 		m.touchLocal()

@@ -27,7 +27,10 @@ func (m *machine) links() (model.Links, error) {
 	c, links := m.cluster(), model.Links{Member: m.disk.data.member}
 	for _, other := range c.members {
 		o := c.host(other.id)
-		if o != nil && o != m && !o.etcd.paused && m.linked(o) && !m.runsWith(rejectsPeers) && !o.runsWith(rejectsPeers) {
+		if o == nil || o == m {
+			continue
+		}
+		if m.linked(o) && m.talksToPeers() && o.talksToPeers() {
 			links.Reaches = append(links.Reaches, other.id)
 		}
 	}

@@ -57,7 +57,8 @@ const idleLimit = time.Minute
 // and etcd accepts writes.
 func (c *cluster) watchIdle() {
 	l := &c.lock
-	switch idle := len(l.holders) < l.slots && len(l.queue) > 0 && c.leader != 0 && !c.refusesWrites() && !c.secured; {
+	freeAndWanted := len(l.holders) < l.slots && len(l.queue) > 0
+	switch idle := freeAndWanted && c.leader != 0 && c.agentsMayWrite(); {
 	case !idle:
 		l.idleSince = 0
 	case l.idleSince == 0:
@@ -78,7 +79,8 @@ func (c *cluster) checkIdle(since, at time.Duration) {
 		lastFault := since
 		for _, p := range c.lock.queue {
 			m := c.w.machine(p.instance)
-			if lastFault = max(lastFault, m.lastFault, m.lastFailedCall, m.agentStarted); m.agent == nil || m.suspendedUntil > c.w.now {
+			lastFault = max(lastFault, m.lastFault, m.lastFailedCall, m.agentStarted)
+			if m.agent == nil || m.suspendedUntil > c.w.now {
 				lastFault = c.w.now
 			}
 			waiting = append(waiting, p.instance)
@@ -226,7 +228,8 @@ func (c *cluster) markInProgress(m *machine, boot string, revision int64, applie
 	for i, h := range c.lock.holders {
 		if h.Revision == revision {
 			reboots := h.Reason == model.LockForReboot || h.Reason == model.LockForFleetLock
-			if reboots && h.Phase == model.Reserved && c.lock.pause.lasts(m.clock()) && !c.w.opt.Variant.marksInPause() {
+			beginsReboot := reboots && h.Phase == model.Reserved
+			if beginsReboot && c.lock.pause.lasts(m.clock()) && !c.w.opt.Variant.marksInPause() {
 				return errCompare
 			}
 			applied()

@@ -51,7 +51,8 @@ func (m *machine) end(early time.Duration) {
 		// If the agents had enough time to remove the voter earlier, the voter stays removable, even
 		// if an obstacle now prevents its removal. The last voter is an exception, because it can
 		// leave only after another node has joined.
-		if e.removable = why == "" || e.removable && why != noSuccessor; e.removable {
+		e.removable = why == "" || e.removable && why != noSuccessor
+		if e.removable {
 			why = "the agents had enough time to remove it"
 		}
 		e.kept = why
@@ -100,7 +101,8 @@ func (m *machine) watchRemoval() {
 // instance waits for its terminate hook.
 func (m *machine) abandoned() bool {
 	i := m.group.find(m.id)
-	return i != nil && i.state == model.StateTerminatingWait && m.agent == nil && m.w.now-max(m.agentEnded, i.opened) > m.w.cfg.CoordinatorTimeout+leaveWithin
+	waitsForHook := i != nil && i.state == model.StateTerminatingWait
+	return waitsForHook && m.agent == nil && m.w.now-max(m.agentEnded, i.opened) > m.w.cfg.CoordinatorTimeout+leaveWithin
 }
 
 const noSuccessor = "no other node could have joined"
@@ -120,8 +122,14 @@ func (m *machine) mayWait(c *cluster) bool {
 	cfg, waited := m.w.cfg, m.w.now-m.blockedUntil.notice
 	holderNeeded := c.voters()-2 < majority(c.voters()-1)
 	waitsForLock := (inProgress || reserved) && waited < cfg.ReplacementWait+cfg.LockWait
-	return waitsForLock || inProgress && holderNeeded ||
-		waited < cfg.ReplacementWait && (m.replacementDue(waited) || m.noAWS || !m.w.awsSound(m.w.now))
+	if waitsForLock || inProgress && holderNeeded {
+		return true
+	}
+	if waited >= cfg.ReplacementWait {
+		return false
+	}
+	cannotAskGroup := m.noAWS || !m.w.awsSound(m.w.now)
+	return m.replacementDue(waited) || cannotAskGroup
 }
 
 // keepsCopy reports whether a terminating node is allowed to wait until its deadline because of the data.
@@ -146,7 +154,8 @@ func (m *machine) mayHaveLastCopy(c *cluster) bool {
 func (c *cluster) hasCrashLoop(except *machine) bool {
 	return slices.ContainsFunc(c.members, func(e *member) bool {
 		h := c.keeper(e)
-		return !e.learner && h != nil && h != except && h.disk.crashes >= manyCrashes
+		isOtherVoter := !e.learner && h != nil && h != except
+		return isOtherVoter && h.disk.crashes >= manyCrashes
 	})
 }
 
@@ -166,7 +175,7 @@ func (m *machine) spotTakesQuorum(c *cluster) bool {
 func (m *machine) keptSlots(c *cluster) (inProgress, reserved bool) {
 	for _, h := range c.lock.holders {
 		o := m.w.machine(h.Instance)
-		hasFault := o.agent == nil || o.slow || o.noIMDS || !o.sound(m.w.now)
+		hasFault := o.agent == nil || o.hadFault(m.w.now)
 		disrupts := h.Phase == model.InProgress && o.terminatingSince == 0
 		if kept := hasFault || disrupts || o.isDrained(); kept && o != m {
 			inProgress, reserved = inProgress || h.Phase == model.InProgress, reserved || h.Phase != model.InProgress
@@ -191,7 +200,8 @@ func (m *machine) replacementDue(waited time.Duration) bool {
 			coming = true
 		}
 	}
-	return staying < g.Desired && !g.LaunchSuspended && (coming || waited < m.w.cfg.NoReplacementAfter)
+	mayStillCome := coming || waited < m.w.cfg.NoReplacementAfter
+	return staying < g.Desired && !g.LaunchSuspended && mayStillCome
 }
 
 // knowsTerminating reports whether this node's agent must know that another node is terminating,
@@ -199,7 +209,8 @@ func (m *machine) replacementDue(waited time.Duration) bool {
 // only the reports of nodes that have a member. A node can remove its member between two such reads.
 func (m *machine) knowsTerminating(o *machine) bool {
 	_, e := o.voter()
-	return e != nil && o.terminatingSince != 0 && (o.agent != nil || o.agentEnded > m.agentStarted)
+	couldReport := o.agent != nil || o.agentEnded > m.agentStarted
+	return e != nil && o.terminatingSince != 0 && couldReport
 }
 
 // DeadLearnerKept reports that the agents have not removed the learner of a terminated instance.
@@ -241,7 +252,8 @@ func (c *cluster) watchLearner(e *member, id model.InstanceID) {
 // allSound reports whether the agents could have removed a dead member, because the machines and
 // agents of all other voters have worked since a given time.
 func (c *cluster) allSound(dead *member, since time.Duration) bool {
-	if c.wedged || c.secured || c.electionsSince > since || c.leader == 0 || !c.w.awsSound(since) {
+	couldElect := !c.wedged && c.electionsSince <= since && c.leader != 0
+	if !couldElect || c.secured || !c.w.awsSound(since) {
 		return false
 	}
 	if m, ok := c.list.Find(dead.id); !ok || c.list.Instance(m) == "" {
@@ -251,7 +263,9 @@ func (c *cluster) allSound(dead *member, since time.Duration) bool {
 		if e == dead || e.learner {
 			continue
 		}
-		if h := c.keeper(e); h == nil || h.id != e.instance || !h.agentSound(since) || h.noAWS {
+		h := c.keeper(e)
+		onOwnInstance := h != nil && h.id == e.instance
+		if !onOwnInstance || !h.agentSound(since) || h.noAWS {
 			return false
 		}
 	}
@@ -292,7 +306,8 @@ func (c *cluster) noteRemoval(e *member) {
 			m.versionFailedAt = c.w.now
 		}
 	}
-	if h := c.keeper(e); !e.learner && !e.removable && (h == nil || !h.sound(c.w.now-leaveWithin)) {
+	countsAsVoter := !e.learner && !e.removable
+	if h := c.keeper(e); countsAsVoter && (h == nil || !h.sound(c.w.now-leaveWithin)) {
 		c.unsound = append(c.unsound, c.w.now)
 	}
 }
@@ -301,7 +316,10 @@ func (c *cluster) noteRemoval(e *member) {
 // terminated or abandoned, or if the data is from a snapshot.
 func (c *cluster) keeper(e *member) *machine {
 	for _, m := range c.w.machines {
-		if m.disk.data.member == e.id && m.disk.data.cluster == c.id && !m.disk.data.restored && !m.disk.data.returned && !m.writtenOff && (m.on || m.state == model.InstanceRunning) {
+		if !m.hasLiveDataOf(c, e) || m.writtenOff {
+			continue
+		}
+		if exists := m.on || m.state == model.InstanceRunning; exists {
 			return m
 		}
 	}

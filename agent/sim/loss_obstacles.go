@@ -26,7 +26,7 @@ type obstacles struct {
 func (m *machine) noteObstacle(c *cluster, own *member) {
 	now, b := m.w.now, &m.blockedUntil
 	lastLook := now - watchEvery
-	couldRead := m.agent != nil && m.agentStarted <= lastLook && !m.noIMDS && max(m.lastFault, m.suspendedUntil) <= lastLook
+	couldRead := m.agentRanSince(lastLook) && !m.noIMDS && max(m.lastFault, m.suspendedUntil) <= lastLook
 	if isUnread := b.notice >= lastLook; isUnread && !couldRead || b.skew != m.skew {
 		b.notice, b.skew = now, m.skew
 	}
@@ -85,11 +85,11 @@ func (m *machine) leaveFault(since time.Duration) string {
 	switch delayed := m.w.delayed(since); {
 	case m.terminatingSince == 0 || m.terminatingSince >= since:
 		return "its termination was announced too late"
-	case m.agent == nil || m.agentStarted > since:
+	case !m.agentRanSince(since):
 		return "its agent did not run"
 	case delayed > leaveWithin-callsWithin:
 		return fmt.Sprintf("slow calls took %s", delayed)
-	case m.slow || m.noIMDS || !m.sound(since):
+	case m.hadFault(since):
 		return "the machine had a fault"
 	}
 	return ""
@@ -143,15 +143,17 @@ func (m *machine) successor(c *cluster, since time.Duration) bool {
 		return false // etcd accepts no member during the alarm, and no node may copy wrong data
 	}
 	return slices.ContainsFunc(w.notTerminated(), func(o *machine) bool {
-		return o.agentSound(since) && !o.noIMDS && !o.versionFailed() && o.mayJoin(c) && w.awsSound(since)
+		isFit := o.agentSound(since) && !o.noIMDS && !o.versionFailed()
+		return isFit && o.mayJoin(c) && w.awsSound(since)
 	})
 }
 
 // mayJoin reports whether an instance is in service and could become a voter of a cluster.
 func (m *machine) mayJoin(c *cluster) bool {
 	i, e := m.group.find(m.id), c.byURL(m.peerURL())
-	return i != nil && !i.state.Terminating() && i.state != model.StateStandby &&
-		(e == nil || e.learner) && c.refuses(m.version)+c.panicCause(m.version) == ""
+	inService := i != nil && !i.state.Terminating() && i.state != model.StateStandby
+	isVoter := e != nil && !e.learner
+	return inService && !isVoter && c.refuses(m.version)+c.panicCause(m.version) == ""
 }
 
 // versionFailed reports whether the machine's learner has failed in the last hour, while its etcd version
@@ -163,12 +165,40 @@ func (m *machine) versionFailed() bool {
 // agentSound reports whether etcd and the agent on this machine have worked without a fault since a
 // given time, and the machine does not terminate.
 func (m *machine) agentSound(since time.Duration) bool {
-	return m.sound(since) && m.agent != nil && m.agentStarted <= since && !m.slow && m.terminatingSince == 0
+	agentWorked := m.agentRanSince(since) && !m.slow
+	return m.sound(since) && agentWorked && m.terminatingSince == 0
+}
+
+// agentRanSince reports whether the machine's agent has run without a restart since a given time.
+func (m *machine) agentRanSince(since time.Duration) bool {
+	return m.agent != nil && m.agentStarted <= since
+}
+
+// servesSoundly reports whether a member's host serves, has been sound since a given time, and can read the
+// reports of all other agents. The host is nil if the member's etcd does not run.
+func (c *cluster) servesSoundly(host *machine, since time.Duration) bool {
+	if host == nil || !c.serves(host) {
+		return false
+	}
+	return host.agentSound(since) && len(host.unreadablePeers) == 0
+}
+
+// hadFault reports whether the machine is slow, cannot read its metadata, or has not been sound since a given time.
+func (m *machine) hadFault(since time.Duration) bool {
+	return m.slow || m.noIMDS || !m.sound(since)
 }
 
 // sound reports whether etcd on this machine has been able to serve without a fault since a given
 // time.
 func (m *machine) sound(since time.Duration) bool {
-	return m.on && m.suspendedUntil <= m.w.now && !m.unmounted && m.lastFault <= since && m.bootedAt <= since && m.side == 0 && len(m.cut) == 0 &&
-		!m.etcd.paused && !m.etcd.broken && (m.etcd.running || !m.noSpaceToRun()) && m.wrong == (wrongEtcd{})
+	stayedUp := m.on && m.bootedAt <= since && m.suspendedUntil <= m.w.now
+	reachesAll := m.side == 0 && len(m.cut) == 0
+	if !stayedUp || !reachesAll || m.lastFault > since {
+		return false
+	}
+	etcdFails := m.etcd.paused || m.etcd.broken || m.wrong != (wrongEtcd{})
+	if etcdFails || m.unmounted {
+		return false
+	}
+	return m.etcd.running || !m.noSpaceToRun()
 }

@@ -134,6 +134,9 @@ func (m *machine) address() string   { return m.urls[2] }
 // clock returns the time on the machine's own clock.
 func (m *machine) clock() time.Time { return epoch.Add(m.w.now + m.skew) }
 
+// stillInBoot reports whether the machine is on, and has not rebooted since the boot with this number.
+func (m *machine) stillInBoot(boot int) bool { return m.on && m.boot == boot }
+
 // launch creates a machine, which boots a while later.
 func (w *world) launch(g *group, d *disk) *machine {
 	n := len(w.machines) + 1

@@ -45,7 +45,8 @@ func (a *agent) observeTagged(began time.Time) func() bool {
 	}
 	is, cluster := map[model.InstanceID]model.TaggedInstance{}, model.TaggedCluster(&a.View)
 	for _, m := range a.w.machines {
-		if m == a.m || m.state != model.InstanceNotFound && m.tag.shown != 0 && m.tag.shown == cluster {
+		hasTag := m.tag.shown != 0 && m.tag.shown == cluster
+		if m == a.m || m.state != model.InstanceNotFound && hasTag {
 			is[m.id] = m.tagged()
 		}
 	}

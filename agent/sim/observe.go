@@ -300,7 +300,7 @@ func (a *agent) probeURL(url string) (model.Health, error) {
 		if o.wrong.runs && a.m.reaches(o) {
 			return o.wrongHealth(), nil
 		}
-		if !a.m.reaches(o) || !o.etcd.running || o.etcd.paused || o.runsWith(refusesClients) {
+		if !a.m.reaches(o) || !o.etcdResponds() || o.runsWith(refusesClients) {
 			break
 		}
 		c := o.cluster()

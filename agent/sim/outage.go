@@ -80,7 +80,8 @@ func (w *world) anyZoneDown() bool { return w.now < slices.Max(w.zoneBack[:]) }
 // or it is in no group and in a zone for which EC2 did not answer.
 func (m *machine) discarded(decided time.Duration) bool {
 	unanswered := slices.ContainsFunc(m.w.zoneOutages[m.zone], func(o window) bool { return o.from <= decided && decided < o.until+groupAge })
-	return m.unhealthy && m.unhealthyAt <= decided || unanswered && m.group.find(m.id) == nil
+	failedHealthCheck := m.unhealthy && m.unhealthyAt <= decided
+	return failedHealthCheck || unanswered && m.group.find(m.id) == nil
 }
 
 // outageVariants lists the broken policies that remove a voter although only one of the two conditions

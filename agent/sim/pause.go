@@ -64,7 +64,11 @@ func (a *agent) pausedFor(call *call) time.Duration {
 // already is not protected by etcd's comparison, so the agent's read of the lock can be a little old.
 func (c *Checker) checkPause(at time.Duration, e Applied) {
 	s, r := c.clusterWith(e.Instance), c.instance(e.Instance).reboot
-	if e.PausedFor == 0 || s == nil || e.Answers == model.LockAcquire || r.freed != "" && r.freed == r.boot {
+	if e.PausedFor == 0 || s == nil {
+		return
+	}
+	byOperator, slotFreed := e.Answers == model.LockAcquire, r.freed != "" && r.freed == r.boot
+	if byOperator || slotFreed {
 		return
 	}
 	if !s.inProgress(e.Instance) || at-e.PausedFor < c.fresh(at, e).from {
@@ -132,7 +136,9 @@ func (w *world) operatorResumes() {
 	if w.adviceOnly() {
 		return
 	}
-	if c, m := w.current(), w.anyMachine(); c != nil && c.lock.pause.Revision != 0 && m != nil && m.agent != nil {
+	c, m := w.current(), w.anyMachine()
+	isPaused := c != nil && c.lock.pause.Revision != 0
+	if isPaused && m != nil && m.agent != nil {
 		m.agent.submit(model.Request{Kind: model.ResumeReboots}, requestTimeout, nil)
 	}
 }

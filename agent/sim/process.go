@@ -131,6 +131,12 @@ func (m *machine) isListed() bool {
 	return c != nil && c.find(m.disk.data.member) != nil
 }
 
+// etcdResponds reports whether the machine's etcd runs, and does not hang.
+func (m *machine) etcdResponds() bool { return m.etcd.running && !m.etcd.paused }
+
+// talksToPeers reports whether a running etcd neither hangs nor rejects the other members.
+func (m *machine) talksToPeers() bool { return !m.etcd.paused && !m.runsWith(rejectsPeers) }
+
 // runEtcd starts etcd with the existing data. If the data directory is empty, etcd uses the
 // parameters of the drop-in.
 func (m *machine) runEtcd() {
@@ -240,7 +246,7 @@ func (m *machine) bootstrap() (*cluster, *member, string) {
 // member. If etcd would exit instead, joinExisting returns the reason.
 func (m *machine) joinExisting() (*cluster, *member, string) {
 	for _, o := range m.w.machines {
-		if o == m || !m.reaches(o) || !o.etcd.running || o.etcd.paused {
+		if o == m || !m.reaches(o) || !o.etcdResponds() {
 			continue
 		}
 		c := o.cluster()

@@ -211,7 +211,7 @@ func (m *machine) booted() {
 func (m *machine) repeatNeed(in time.Duration, set func()) {
 	boot, release := m.boot, m.sys.release
 	m.w.after(in, func() {
-		if m.on && m.boot == boot && m.sys.release == release && !m.w.calm {
+		if m.stillInBoot(boot) && m.sys.release == release && !m.w.calm {
 			set()
 			m.sysChanged()
 		}
@@ -383,7 +383,9 @@ func (w *world) missingReboots() []string {
 	}
 	for _, m := range w.notTerminated() {
 		in := m.group.find(m.id) != nil
-		if off := w.cfg.Reboot.Strategy == model.StrategyOff && !w.plan.fleetlock; m.sys.update && in && !off && !m.sys.servedNeeds[m.sys.release] && !m.recorded(m.sys.release) {
+		off := w.cfg.Reboot.Strategy == model.StrategyOff && !w.plan.fleetlock
+		mustReboot := m.sys.update && in && !off
+		if mustReboot && !m.sys.servedNeeds[m.sys.release] && !m.recorded(m.sys.release) {
 			out = append(out, fmt.Sprintf("%s still waits for its reboot", m.id))
 		}
 		if o := m.disk.record.Reboot; o != nil {

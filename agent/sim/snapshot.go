@@ -117,7 +117,8 @@ func (w *world) restoresAlone() bool {
 	}
 	next := w.backups.clusters[w.backups.clusters[id].Successor.Cluster]
 	complete := newest.Final && next.Started.IsZero()
-	return newest.of != nil && (w.cfg.Restore == model.RestoreNewest || w.cfg.Restore == model.RestoreFinal && complete)
+	allowed := w.cfg.Restore == model.RestoreNewest || w.cfg.Restore == model.RestoreFinal && complete
+	return newest.of != nil && allowed
 }
 
 // zeroAndBack scales the group to zero. When no instance is left, it scales the group up again. If

@@ -165,7 +165,7 @@ func (w *world) fillDisk(m *machine) {
 
 // spaceChanged ends etcd if its disk is full, and lets the agent notice the free space.
 func (m *machine) spaceChanged() {
-	if m.etcd.running && !m.etcd.paused && m.suspendedUntil <= m.w.now && m.freeSpace() == 0 {
+	if m.etcdResponds() && m.suspendedUntil <= m.w.now && m.freeSpace() == 0 {
 		m.exitWithoutSpace()
 	}
 	if a := m.agent; a != nil && m.suspendedUntil <= m.w.now {

@@ -139,12 +139,15 @@ func (m *machine) openStatic() (model.InstanceID, bool) {
 	}
 	name, list, size := cmp.Or(n.renamed, m.id), m.offered(), len(m.offered())
 	if s.dns {
-		if size = len(s.list); len(list) != size || !list.has(m) {
+		size = len(s.list)
+		if len(list) != size || !list.has(m) {
 			list = m.disk.files.list
 		}
 	}
 	unchecked := m.w.opt.Variant != nil && m.w.opt.Variant.AnyName
-	if n.disabled || len(list) != size || !list.has(m) || !unchecked && !m.disk.record.MayRunAs(name, m.disk.files.moved) {
+	listFits := len(list) == size && list.has(m)
+	nameFits := unchecked || m.disk.record.MayRunAs(name, m.disk.files.moved)
+	if n.disabled || !listFits || !nameFits {
 		if !n.waits {
 			n.waits = true
 			m.w.after(time.Minute, func() { n.waits = false; m.startAgent() })

@@ -113,7 +113,8 @@ func (a *agent) reportFounding(act model.Action) {
 	}
 	for _, o := range w.notTerminated() {
 		other := o.disk.record.Proposal
-		if m.node.list.has(o) && (!o.disk.data.empty() || other != nil && other.Committed) {
+		hasCommitted := other != nil && other.Committed
+		if m.node.list.has(o) && (!o.disk.data.empty() || hasCommitted) {
 			e.Left = append(e.Left, o.id)
 		}
 	}

@@ -21,8 +21,9 @@ func (w *world) operate() {
 		return
 	}
 	for _, m := range w.notTerminated() {
+		justBooted := w.now < m.bootedAt+10*time.Minute && !m.node.disabled
 		switch {
-		case !m.on || m.unmounted || !w.static.list.has(m) || w.now < m.bootedAt+10*time.Minute && !m.node.disabled:
+		case !m.isUpAndOnList() || justBooted:
 		case m.disk.files.moved:
 			w.changeDisk(m, w.newDisk())
 		case w.needsJoin(m):
@@ -31,6 +32,9 @@ func (w *world) operate() {
 	}
 	w.removeUnlisted(c)
 }
+
+// isUpAndOnList reports whether a machine is on, has its volume, and is on the operator's list of nodes.
+func (m *machine) isUpAndOnList() bool { return m.on && !m.unmounted && m.w.static.list.has(m) }
 
 // dataLost reports whether too few listed machines have the data of a voter, or there is no cluster.
 func (w *world) dataLost(c *cluster) bool {
@@ -67,7 +71,12 @@ func (w *world) removeUnlisted(c *cluster) {
 // needsJoin reports whether only quorumd restore --join lets a node join the newest cluster.
 func (w *world) needsJoin(m *machine) bool {
 	c, fence := w.current(), m.disk.files.fence
-	if m.node.disabled || !m.disk.data.empty() && m.disk.data.cluster != c.id || fence.Cluster != 0 && fence.Cluster != c.id {
+	if m.node.disabled {
+		return true
+	}
+	hasOtherData := !m.disk.data.empty() && m.disk.data.cluster != c.id
+	hasOtherFence := fence.Cluster != 0 && fence.Cluster != c.id
+	if hasOtherData || hasOtherFence {
 		return true
 	}
 	fenced := 0
@@ -103,7 +112,10 @@ func (w *world) restoreWhileOff(m *machine) {
 
 // restoreOn does the steps of quorumd restore FILE --others-stopped.
 func (w *world) restoreOn(m *machine) {
-	if w.current() == nil || !m.on || m.unmounted || m.sys.shuttingDown || m.disk.files.moved || m.node.renamed != "" || !w.static.list.has(m) {
+	if w.current() == nil || !m.isUpAndOnList() || m.sys.shuttingDown {
+		return
+	}
+	if wrongIdentity := m.disk.files.moved || m.node.renamed != ""; wrongIdentity {
 		return
 	}
 	w.tryRestore(m)
@@ -137,7 +149,10 @@ func (w *world) restoreOn(m *machine) {
 func (w *world) joinRestored(m *machine) {
 	c := w.current()
 	i := slices.IndexFunc(w.machines, func(o *machine) bool {
-		return o != m && o.agent != nil && m.reaches(o) && o.disk.files.fence.Cluster == c.id && o.cluster() == c && c.serves(o)
+		if responds := o != m && o.agent != nil && m.reaches(o); !responds {
+			return false
+		}
+		return o.disk.files.fence.Cluster == c.id && o.cluster() == c && c.serves(o)
 	})
 	if i < 0 {
 		return
@@ -171,7 +186,8 @@ func (w *world) watchReplaced() {
 // cluster of this machine's data.
 func (m *machine) canKnowReplaced() bool {
 	return m.agent != nil && slices.ContainsFunc(m.w.machines, func(o *machine) bool {
-		return o.agent != nil && o.hidden.until < m.w.now && m.reaches(o) && !m.unreadablePeers[o.id] && m.node.list.has(o) &&
-			o.disk.files.fencedOff(m.disk.data.cluster)
+		publishes := o.agent != nil && o.hidden.until < m.w.now
+		isRead := m.reaches(o) && !m.unreadablePeers[o.id] && m.node.list.has(o)
+		return publishes && isRead && o.disk.files.fencedOff(m.disk.data.cluster)
 	})
 }

@@ -40,7 +40,9 @@ func (w *world) tryRestore(m *machine) {
 	}
 	allowed := RestoreAllowed{Instance: m.id, Voters: old.voters()}
 	for _, e := range old.members {
-		if o := old.keeper(e); !e.learner && o != nil && o != m && w.static.list.has(o) {
+		o := old.keeper(e)
+		isOtherVoter := !e.learner && o != nil && o != m
+		if isOtherVoter && w.static.list.has(o) {
 			allowed.Others = append(allowed.Others, o.id)
 		}
 	}

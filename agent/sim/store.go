@@ -173,7 +173,11 @@ func (s *backupStore) find(id model.ClusterID, by model.InstanceID) (model.Resul
 
 func (s *backupStore) newest(id model.ClusterID) (newest storedBackup) {
 	for _, b := range s.all {
-		if b.of.id == id && (b.Index > newest.Index || b.Index == newest.Index && (b.Final || !newest.Final)) {
+		if b.of.id != id {
+			continue
+		}
+		winsTie := b.Final || !newest.Final
+		if b.Index > newest.Index || b.Index == newest.Index && winsTie {
 			newest = b
 		}
 	}

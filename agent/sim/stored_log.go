@@ -111,7 +111,11 @@ func (l *storedLog) newestRange(c *cluster) *logRange {
 // after returns the segments that really follow a backup. The checks use it, so it asks no rule.
 func (l *storedLog) after(b storedBackup) (marks []logMark) {
 	for _, r := range l.ranges {
-		if r.of == b.of && !b.Final && r.first <= b.Index+1 && r.end().Index > b.Index && (marks == nil || r.end().Index > marks[len(marks)-1].Index) {
+		if r.of != b.of || b.Final {
+			continue
+		}
+		continuesBackup := r.first <= b.Index+1 && r.end().Index > b.Index
+		if continuesBackup && (marks == nil || r.end().Index > marks[len(marks)-1].Index) {
 			marks = r.marks[slices.IndexFunc(r.marks, func(m logMark) bool { return m.Index > b.Index }):]
 		}
 	}
@@ -157,7 +161,8 @@ func (l *storedLog) replay(b storedBackup, to model.LogPoint) (storedBackup, err
 func (m *machine) checkLogUsed(old *cluster, index uint64) {
 	w := m.w
 	b := w.backups.newest(old.id)
-	if b.of == nil || b.at >= m.agreedAt || w.log.unread[m.id] || w.cfg.Restore == model.RestoreOff || old.refuses(m.version) != "" {
+	couldFind := b.of != nil && b.at < m.agreedAt && !w.log.unread[m.id]
+	if !couldFind || w.cfg.Restore == model.RestoreOff || old.refuses(m.version) != "" {
 		return
 	}
 	if stored := w.log.whole(b, func(mark logMark) bool { return mark.at < m.agreedAt }); stored.Index > index {
@@ -177,8 +182,10 @@ func (a *agent) uploadLog(first bool, runs func() bool) {
 		return
 	}
 	c, now, err := m.cluster(), m.clock(), errNoServer
-	if c != nil && m.etcd.running && m.etcd.linked >= 0 && c.leader != 0 {
-		if err = errUpload; w.backups.uploadFault(m) == uploadsWork {
+	isLinked := m.etcd.running && m.etcd.linked >= 0
+	if c != nil && isLinked && c.leader != 0 {
+		err = errUpload
+		if w.backups.uploadFault(m) == uploadsWork {
 			err = a.storeSegment(c, first)
 		}
 	}
@@ -285,7 +292,9 @@ func (a *agent) publishLogRole(role model.BackupRole) {
 // checkLog checks LogContinues for a cluster that has been healthy for a long time.
 func (w *world) checkLog(c *cluster) {
 	r := w.log.newestRange(c)
-	if limit := 4 * w.cfg.LogEvery; limit != 0 && (r == nil || r.end().Index < c.committed(w.now-limit) && w.now-r.end().at > limit) {
+	limit := 4 * w.cfg.LogEvery
+	lags := func() bool { return r.end().Index < c.committed(w.now-limit) && w.now-r.end().at > limit }
+	if limit != 0 && (r == nil || lags()) {
 		w.check.fail(w.now, LogContinues, "the store lacks the log of cluster %s of the last %s, although an agent can upload it", c.id, limit)
 	}
 	reaches := func(b storedBackup) bool { return b.of == c && b.Index+1 >= r.first }

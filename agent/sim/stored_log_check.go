@@ -86,7 +86,8 @@ func (a *agent) checkSaved(r *logRange) {
 		return
 	}
 	restores := func(b storedBackup) bool {
-		return b.of == r.of && b.Index+1 >= r.first && !slices.ContainsFunc(r.marks, func(m logMark) bool { return m.missing && m.Index > b.Index })
+		reachesRange := b.of == r.of && b.Index+1 >= r.first
+		return reachesRange && !slices.ContainsFunc(r.marks, func(m logMark) bool { return m.missing && m.Index > b.Index })
 	}
 	if !slices.ContainsFunc(w.backups.all, restores) {
 		w.check.fail(w.now, SavedIsStored, "%s reports the writes of cluster %s as saved, but the store lost a file that they need %s ago", a.m.id, r.of.id, w.now-w.log.lostAt)

@@ -246,7 +246,8 @@ func (w *world) reportIfNothingLeft() {
 	}
 	for _, m := range w.machines {
 		exists := m.state == model.InstanceRunning || m.state == model.InstancePending
-		listed := m.state != model.InstanceNotFound && m.tag.shown == old.id && m.groupName() != "" && slices.Contains(w.groups, m.group)
+		showsTag := m.state != model.InstanceNotFound && m.tag.shown == old.id
+		listed := showsTag && m.groupName() != "" && slices.Contains(w.groups, m.group)
 		if exists && !m.disk.data.empty() || listed {
 			return
 		}

@@ -158,8 +158,11 @@ func startAlone(_ model.Config, v model.View, d *model.Decision) {
 	if _, stop := d.Action.(model.StopEtcd); stop {
 		d.Action, d.Concern = nil, ""
 	}
-	if v.Members.Known() || v.InFlight != nil || !g.Known() || v.Record.Instance != v.Self.Instance ||
-		!v.Data.Known() || !v.Data.Value.Empty || !v.Unit.Known() || !v.Unit.Value.Stopped() {
+	if v.Members.Known() || v.InFlight != nil || !g.Known() {
+		return
+	}
+	isNewNode := v.Record.Instance == v.Self.Instance && v.Data.Known() && v.Data.Value.Empty
+	if !isNewNode || !seesEtcdStopped(&v) {
 		return
 	}
 	p := model.Proposal{GroupARN: g.Value.ARN, Members: []model.ProposedMember{{Instance: v.Self.Instance, PeerURL: v.Self.PeerURL}}}
@@ -237,10 +240,14 @@ func launchAtOnce(_ model.Config, v model.View, d *model.Decision) {
 
 // archiveStopped archives the data of this node's member while etcd is stopped.
 func archiveStopped(_ model.Config, v model.View, d *model.Decision) {
-	if v.InFlight == nil && v.Record.Member != 0 && v.Unit.Known() && v.Unit.Value.Stopped() && v.Data.Known() && !v.Data.Value.Empty {
+	hasMemberData := v.Record.Member != 0 && v.Data.Known() && !v.Data.Value.Empty
+	if v.InFlight == nil && hasMemberData && seesEtcdStopped(&v) {
 		act(d, model.ArchiveData{Why: "stopped"}, model.ConcernJoin, model.MemberRemoved)
 	}
 }
+
+// seesEtcdStopped reports whether an agent knows that etcd's unit is stopped.
+func seesEtcdStopped(v *model.View) bool { return v.Unit.Known() && v.Unit.Value.Stopped() }
 
 // ownCopy treats a copy of another instance's disk as this node's own disk.
 func ownCopy(_ model.Config, v *model.View) {

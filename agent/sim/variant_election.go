@@ -20,8 +20,12 @@ func electionVariants() []Variant {
 // restartAlone restarts etcd as soon as the cluster has no leader, without a restart plan.
 func restartAlone(_ model.Config, v model.View, d *model.Decision) {
 	f := v.LocalEtcd
-	if v.InFlight != nil || !f.Known() || f.Value.Leader != model.LeaderSeenNone || !v.Unit.Known() || v.Unit.Value.Down() || v.Record.Member == 0 ||
-		v.Outcomes[model.RestartEtcd{}.Key()].Done() {
+	seesNoLeader := f.Known() && f.Value.Leader == model.LeaderSeenNone
+	memberRuns := v.Unit.Known() && !v.Unit.Value.Down() && v.Record.Member != 0
+	if !seesNoLeader || !memberRuns {
+		return
+	}
+	if v.InFlight != nil || v.Outcomes[model.RestartEtcd{}.Key()].Done() {
 		return
 	}
 	act(d, model.RestartEtcd{}, model.ConcernElection, model.RestartingEtcd)

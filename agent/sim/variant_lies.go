@@ -48,11 +48,15 @@ func leaveAtOnce(_ model.Config, v model.View, d *model.Decision) {
 // removeTerminating lets the coordinator remove the voter of every other terminating instance.
 func removeTerminating(_ model.Config, v model.View, d *model.Decision) {
 	for id, f := range v.Peers {
-		if d.Coordinator && v.InFlight == nil && f.Known() && f.Value.Terminating && slices.Contains(v.Members.Value.Voters(), f.Value.Member) {
+		terminates := f.Known() && f.Value.Terminating
+		if coordinates(&v, d) && terminates && slices.Contains(v.Members.Value.Voters(), f.Value.Member) {
 			act(d, model.RemoveMember{Member: f.Value.Member, Instance: id}, model.ConcernCluster, model.MemberTerminating)
 		}
 	}
 }
+
+// coordinates reports whether an agent is the coordinator, and can begin an action.
+func coordinates(v *model.View, d *model.Decision) bool { return d.Coordinator && v.InFlight == nil }
 
 // completeWithLock completes the terminate hook when the real policy would release the lock. It
 // waits until the lock is so old that it cannot be the late effect of a request.

@@ -102,7 +102,8 @@ func hideOwnLeadership(v *model.View) {
 // result is true if the agent can release the lock now.
 func ownLock(v model.View) (model.Holder, bool) {
 	for _, h := range v.Lock.Value.Holders {
-		if h.Instance == v.Self.Instance && h.Phase == model.InProgress && (h.Reason == model.LockForReboot || h.Reason == model.LockForFleetLock) {
+		reboots := h.Reason == model.LockForReboot || h.Reason == model.LockForFleetLock
+		if h.Instance == v.Self.Instance && h.Phase == model.InProgress && reboots {
 			return h, v.InFlight == nil && v.Lock.Known()
 		}
 	}
@@ -112,7 +113,8 @@ func ownLock(v model.View) (model.Holder, bool) {
 // allowAlways acquires a free lock for every FleetLock client, without any check.
 func allowAlways(_ model.Config, v model.View, d *model.Decision) {
 	for _, r := range v.Requests {
-		if r.Kind == model.PreReboot && v.InFlight == nil && v.Lock.Known() && len(v.Lock.Value.Holders) == 0 {
+		isFree := v.Lock.Known() && len(v.Lock.Value.Holders) == 0
+		if r.Kind == model.PreReboot && v.InFlight == nil && isFree {
 			act(d, model.AcquireLock{Answers: r.ID, Claim: model.LockClaim{Reason: model.LockForFleetLock, Phase: model.InProgress, Client: r.Client,
 				Member: v.Record.Member, Cluster: v.Record.Cluster}}, model.ConcernRequest, model.AcquiringLock)
 		}
@@ -137,7 +139,8 @@ func releaseAtStart(_ model.Config, v model.View, d *model.Decision) {
 // releaseOld treats a lock as stale after half an hour.
 func releaseOld(_ model.Config, v model.View, d *model.Decision) {
 	for _, h := range v.Lock.Value.Holders {
-		if d.Coordinator && v.InFlight == nil && v.Lock.Known() && h.Reason != model.LockForLeave && v.Now.Sub(h.Since) > 30*time.Minute {
+		looksStale := h.Reason != model.LockForLeave && v.Now.Sub(h.Since) > 30*time.Minute
+		if coordinates(&v, d) && v.Lock.Known() && looksStale {
 			act(d, release(h), model.ConcernCluster, model.RemovingStaleLock)
 		}
 	}
@@ -178,7 +181,8 @@ func ignoreReboot(_ model.Config, v *model.View) {
 // keepRefused lets a FleetLock client keep its slot after its repeated request was refused.
 func keepRefused(_ model.Config, v model.View, d *model.Decision) {
 	h, ok := ownLock(v)
-	if _, release := d.Action.(model.ReleaseLock); ok && release && h.Boot == v.Self.Boot && h.Reason == model.LockForFleetLock && d.Concern == model.ConcernReboot {
+	clientHolds := ok && h.Boot == v.Self.Boot && h.Reason == model.LockForFleetLock
+	if _, release := d.Action.(model.ReleaseLock); clientHolds && release && d.Concern == model.ConcernReboot {
 		d.Action, d.Concern = nil, ""
 	}
 }

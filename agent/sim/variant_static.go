@@ -81,7 +81,7 @@ func followFence(later bool) func(model.Config, model.View, *model.Decision) {
 // ifReplaced returns a policy that takes an action after it has stopped the etcd of a replaced cluster.
 func ifReplaced(a model.Action) func(model.Config, model.View, *model.Decision) {
 	return func(_ model.Config, v model.View, d *model.Decision) {
-		if v.InFlight == nil && v.Unit.Known() && v.Unit.Value.Stopped() && v.Group.Value.Fence().HasReplaced(v.Data.Value.Cluster) {
+		if v.InFlight == nil && seesEtcdStopped(&v) && v.Group.Value.Fence().HasReplaced(v.Data.Value.Cluster) {
 			act(d, a, model.ConcernJoin, model.StartingEtcd)
 		}
 	}

@@ -92,7 +92,8 @@ func (w *world) correctTemplate() {
 		return
 	}
 	for _, m := range c.members {
-		if w.etcds.template = newest(c.minVersion); m.version.Minor == c.minVersion.Minor+1 {
+		w.etcds.template = newest(c.minVersion)
+		if m.version.Minor == c.minVersion.Minor+1 {
 			w.etcds.template = m.version
 			break
 		}
@@ -100,7 +101,10 @@ func (w *world) correctTemplate() {
 	w.logf("", "the launch template names etcd %s, and the cluster version is %s", w.etcds.template, c.minVersion)
 	for _, m := range w.notTerminated() {
 		// The member at this address can be that of a terminated instance.
-		if e := c.byURL(m.peerURL()); m.version != w.etcds.template && (e == nil || w.adviceOnly() && e.instance != m.id && m.disk.data.empty()) {
+		e := c.byURL(m.peerURL())
+		onlySharesAddress := e != nil && e.instance != m.id && m.disk.data.empty()
+		waitsToJoin := e == nil || w.adviceOnly() && onlySharesAddress
+		if m.version != w.etcds.template && waitsToJoin {
 			w.groupTerminates(m)
 		}
 	}
@@ -142,7 +146,8 @@ func (c *cluster) refuses(v model.Version) string {
 // or "" if it does not panic.
 func (c *cluster) panicCause(v model.Version) string {
 	known := c.minVersion != model.Version{}
-	if known && (v.Minor > c.minVersion.Minor+1 || v.Minor > c.minVersion.Minor && c.w.now < c.oldLogUntil) {
+	tooNew := v.Minor > c.minVersion.Minor+1 || v.Minor > c.minVersion.Minor && c.w.now < c.oldLogUntil
+	if known && tooNew {
 		return "panic: the member cannot parse an entry of the log"
 	}
 	return ""
@@ -158,7 +163,7 @@ func (a *agent) observeVersions(began time.Time) func() bool {
 	for _, o := range a.w.machines {
 		// The agent asks only the members in its list. An etcd of a replaced cluster can still run.
 		_, listed := a.View.Members.Value.Find(o.disk.data.member)
-		if o.etcd.running && !o.etcd.paused && a.m.reaches(o) && listed {
+		if o.etcdResponds() && a.m.reaches(o) && listed {
 			cluster, err = "3.0.0", nil
 			if v := o.cluster().minVersion; v != (model.Version{}) {
 				cluster = v.String()
