@@ -16,13 +16,11 @@ import (
 )
 
 const (
-	// maxOperators is the most && and || that one condition, or one line, of the rules may have.
+	// maxOperators is the most && and || that one condition, or one line, may have.
 	maxOperators = 3
-	// tooManyAtMax is the number of conditions, or lines, with maxOperators at which the test fails.
+	// tooManyAtMax is the number of conditions, or lines, with maxOperators at which the test fails. The rules and
+	// the simulator are counted apart.
 	tooManyAtMax = 60
-
-	nameTheParts = "give a part a name that says what it proves, or return early; " +
-		"keep the order of the calls, because the questions of package know also schedule reads"
 )
 
 // operators is the number of && and || in a condition or on a line.
@@ -61,9 +59,23 @@ func countOperators(fset *token.FileSet, file *ast.File) (conditions, lines []op
 	return conditions, lines
 }
 
-// TestConditionsStayShort checks that a reader can check each condition of the rules.
+// TestConditionsStayShort checks that a reader can check each condition of the rules, and of the simulator that
+// judges them. Any file of the simulator can have a check or an excuse, so all of them count.
 func TestConditionsStayShort(t *testing.T) {
+	t.Run("rules", func(t *testing.T) {
+		checkConditions(t, "the questions of package know also schedule reads",
+			"agent/policy", "agent/internal/backuprules", "agent/internal/oldcluster")
+	})
+	t.Run("simulator", func(t *testing.T) {
+		checkConditions(t, "some of them draw random numbers", "agent/sim")
+	})
+}
+
+// checkConditions applies the limits to all files below these directories, apart from tests.
+func checkConditions(t *testing.T, whyOrderMatters string, dirs ...string) {
 	const root = "../../"
+	nameTheParts := "give a part a name that says what it proves, or return early; " +
+		"keep the order of the calls, because " + whyOrderMatters
 	atMax := map[string][]string{}
 	check := func(kind, path string, all []operators) {
 		for _, o := range all {
@@ -91,13 +103,13 @@ func TestConditionsStayShort(t *testing.T) {
 		check("line", path, lines)
 		return nil
 	}
-	for _, dir := range []string{"agent/policy", "agent/internal/backuprules", "agent/internal/oldcluster"} {
+	for _, dir := range dirs {
 		if err := filepath.WalkDir(root+dir, visit); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if total == 0 {
-		t.Fatal("found no condition in agent/policy")
+		t.Fatalf("found no condition in %v", dirs)
 	}
 	for _, kind := range []string{"condition", "line"} {
 		places := atMax[kind]
