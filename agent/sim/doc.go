@@ -92,7 +92,7 @@
 // all others, and only follows the advice of quorumd status (follow.go, follow_steps.go).
 //
 // Each machine also has an agent. Its main loop is quorumd's real code (package agent/core). The
-// simulator replaces the code that observes (observe.go), acts (act.go) and runs tasks (tasks.go).
+// simulator replaces the code that observes (observe.go), acts (act.go, act_effects.go) and runs tasks (tasks.go).
 // The agent can crash between any two steps.
 //
 // The simulator skips polls that would read nothing new (poller.go). So a day of virtual time takes
