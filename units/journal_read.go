@@ -1,7 +1,9 @@
 package units
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"os/exec"
 	"slices"
@@ -16,26 +18,66 @@ const (
 	maxLine    = 400 // characters
 )
 
+// entriesRead leaves room for a usage text or a stack trace after the line with the cause.
+const entriesRead = "2000"
+
 // LastLines returns the last lines of a unit's journal that can explain a failure. They can contain
 // secrets, so only commands on this node may show them. The agent must not publish them.
 func LastLines(ctx context.Context, unit string) ([]string, error) {
-	journal, err := readJournal(ctx, unit, "--boot")
+	journal, err := readJournal(ctx, unit, "--boot", "--lines="+linesRead, "--output=cat")
 	return lastLines(journal), err
 }
 
-// LinesSince returns the last lines that a unit has written since a time, unchanged. They can contain secrets.
+// JournalEntry is a line in the journal of a unit.
+type JournalEntry struct {
+	Text string
+	// BySystemd reports whether systemd has written the line about the unit. Otherwise a process of the unit has.
+	BySystemd bool
+	// InvocationID identifies the run of the unit, as in [UnitState]. It is empty if the journal does not know it.
+	InvocationID string
+}
+
+// EntriesSince returns the last lines of a unit's journal since a time, unchanged. They can contain secrets.
 // It does not ask for the current boot, because in a container, the agent's sandbox shows the boot id of the host.
-func LinesSince(ctx context.Context, unit string, since time.Time) ([]string, error) {
-	journal, err := readJournal(ctx, unit, fmt.Sprintf("--since=@%d", since.Unix()), "--reverse")
-	lines := strings.Split(journal, "\n")
-	slices.Reverse(lines) // without --reverse, some versions of journalctl return the first lines since that time
+func EntriesSince(ctx context.Context, unit string, since time.Time) ([]JournalEntry, error) {
+	// Without --all, journalctl leaves out long messages.
+	journal, err := readJournal(ctx, unit, fmt.Sprintf("--since=@%d", since.Unix()), "--reverse", "--lines="+entriesRead, "--output=json", "--all",
+		"--output-fields=MESSAGE,UNIT,COREDUMP_UNIT,OBJECT_SYSTEMD_UNIT,INVOCATION_ID,_SYSTEMD_INVOCATION_ID")
+	entries := parseEntries(journal)
+	slices.Reverse(entries) // without --reverse, some versions of journalctl return the first lines since that time
+	return entries, err
+}
+
+// LinesSince is like [EntriesSince], but returns only the texts.
+func LinesSince(ctx context.Context, unit string, since time.Time) (lines []string, err error) {
+	entries, err := EntriesSince(ctx, unit, since)
+	for _, e := range entries {
+		lines = append(lines, e.Text)
+	}
 	return lines, err
+}
+
+// parseEntries reads the JSON of journalctl. It skips an entry whose message is no text.
+func parseEntries(journal string) (entries []JournalEntry) {
+	for line := range strings.Lines(journal) {
+		var f map[string]string
+		if json.Unmarshal([]byte(line), &f) != nil {
+			continue
+		}
+		// These fields name the unit that a line is about, see systemd.journal-fields(7).
+		e := JournalEntry{Text: f["MESSAGE"], BySystemd: cmp.Or(f["UNIT"], f["COREDUMP_UNIT"], f["OBJECT_SYSTEMD_UNIT"]) != "", InvocationID: f["_SYSTEMD_INVOCATION_ID"]}
+		if e.BySystemd {
+			e.InvocationID = f["INVOCATION_ID"]
+		}
+		entries = append(entries, e)
+	}
+	return entries
 }
 
 func readJournal(ctx context.Context, unit string, flags ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	flags = append([]string{"--unit=" + unit, "--lines=" + linesRead, "--output=cat", "--quiet", "--no-pager"}, flags...)
+	flags = append([]string{"--unit=" + unit, "--quiet", "--no-pager"}, flags...)
 	cmd := exec.CommandContext(ctx, "journalctl", flags...)
 	cmd.WaitDelay = time.Second
 	out, err := cmd.Output()

@@ -29,3 +29,17 @@ etcd-member.service: Scheduled restart job, restart counter is at %[1]d.
 		t.Errorf("got %q, want the last %d lines", got, linesShown)
 	}
 }
+
+func TestParseEntries(t *testing.T) {
+	const journal = `{"__CURSOR":"s=1","MESSAGE":"panic: x","_SYSTEMD_INVOCATION_ID":"a"}
+{"MESSAGE":"etcd.service: Failed with result 'exit-code'.","UNIT":"etcd.service","INVOCATION_ID":"a"}
+{"MESSAGE":[27,255],"_SYSTEMD_INVOCATION_ID":"a"}
+{"MESSAGE":"Process 7 (etcd) dumped core.","COREDUMP_UNIT":"etcd.service","_SYSTEMD_INVOCATION_ID":"of systemd-coredump"}
+{"MESSAGE":"etcd.service: a line that only looks like systemd's"}
+`
+	want := []JournalEntry{{"panic: x", false, "a"}, {"etcd.service: Failed with result 'exit-code'.", true, "a"},
+		{"Process 7 (etcd) dumped core.", true, ""}, {"etcd.service: a line that only looks like systemd's", false, ""}}
+	if d := cmp.Diff(want, parseEntries(journal)); d != "" {
+		t.Errorf("entries (-want +got):\n%s", d)
+	}
+}

@@ -21,7 +21,7 @@ type unitCrashes struct {
 	// save is nil unless this process is the agent. saved is what it has last written.
 	save  func(record.Crashes) error
 	saved record.Crashes
-	exits unitExits
+	exits Exits
 
 	seen        bool      // whether observe has been called
 	earlier     string    // the run before Run
@@ -107,7 +107,7 @@ func (c *unitCrashes) beginRun(s units.UnitState, now time.Time) {
 		missed = min(missed, 1)
 	}
 	if c.seen {
-		c.exits.addMissed(missed, now)
+		c.exits.addMissed(s, missed, now)
 	}
 	c.earlier, c.stopped, c.activeSince = c.Run, false, time.Time{}
 	c.Crashes = record.Crashes{Count: c.Count + max(0, missed), Run: s.InvocationID, Restarts: s.NRestarts, LastActive: c.LastActive}

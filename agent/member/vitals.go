@@ -55,7 +55,7 @@ func (r *Sampler) Sample(ctx context.Context, v *model.View) vitals.Sample {
 	r.process.add(&s, pid, serves)
 	r.addAccepts(ctx, &s, v)
 	r.ports.add(ctx, &s, v)
-	r.exits.add(ctx, &s, r.Unit)
+	r.exits.add(ctx, &s, r.Unit.Config.Unit, r.Unit.Exits())
 	return s
 }
 

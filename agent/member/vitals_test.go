@@ -3,59 +3,29 @@ package member
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/vitals"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/record"
-	"github.com/quorumd/quorumd/test/kit/bubble"
 	"github.com/quorumd/quorumd/units"
 )
 
-func TestCauseInJournal(t *testing.T) {
-	const ended = "\netcd-member.service: Main process exited, code=exited, status=1/FAILURE"
-	for _, tt := range []struct {
-		journal string
-		cause   model.ExitCause
-		message string
-	}{
-		{`{"level":"fatal","msg":"discovery failed","error":"listen tcp 10.0.0.1:2380: bind: address already in use"}` + ended, model.ExitPortTaken, "discovery failed"},
-		{`{"level":"panic","msg":"failed to open database","error":"open /secret/db: permission denied"}` + "\npanic: failed to open database" + ended, model.ExitPermission, "failed to open database"},
-		{`{"level":"warn","msg":"failed to verify flags","error":"invalid value \"hunter2\" for ETCD_X"}` + ended, model.ExitSetting, "failed to verify flags"},
-		{`{"level":"fatal","msg":"discovery failed","error":"walpb: crc mismatch"}` + ended, model.ExitDamagedFiles, "discovery failed"},
-		{"etcd-member.service: Main process exited, code=killed, status=9/KILL\netcd-member.service: Failed with result 'oom-kill'.", model.ExitOutOfMemory, ""},
-		// An earlier run, a client and a stack trace prove nothing about this run.
-		{`{"level":"fatal","msg":"a","error":"no space left on device"}` + "\n" + `{"level":"fatal","msg":"something new","stacktrace":"crypto/tls: x"}`, model.ExitUnknown, "something new"},
-		{`{"level":"warn","msg":"rejected connection","error":"tls: bad certificate"}` + ended, model.ExitUnknown, ""},
-		{`{"level":"fatal","msg":"cannot apply /registry/secrets/a=hunter2"}`, model.ExitUnknown, ""},
-		{"", model.ExitUnknown, ""},
+func TestExitBySystemd(t *testing.T) {
+	ended := func(result string, status int) Exits {
+		return Exits{At: time.Now(), State: units.UnitState{Result: result, ExecMainStatus: status}}
+	}
+	for want, e := range map[model.Exit]Exits{
+		{Cause: model.ExitOutOfMemory, Status: "result oom-kill"}: ended("oom-kill", 9),
+		{Cause: model.ExitKilled, Status: "signal 9"}:             ended("signal", 9),
+		{Cause: model.ExitKilled, Status: "exit status 137"}:      ended("exit-code", 137),
+		{Cause: model.ExitNoProgram, Status: "exit status 203"}:   ended("exit-code", 203),
+		{Status: "exit status 1"}:                                 ended("exit-code", 1),
+		{}:                                                        {At: time.Now(), State: units.UnitState{Result: "success"}, Missed: true},
 	} {
-		if cause, message := causeInJournal(strings.Split(tt.journal, "\n")); cause != tt.cause || message != tt.message {
-			t.Errorf("got %q and %q, want %q and %q for:\n%s", cause, message, tt.cause, tt.message, tt.journal)
+		if got := exitBySystemd(e); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
 		}
-	}
-}
-
-func TestExits(t *testing.T) {
-	var c unitCrashes
-	for _, s := range []units.UnitState{
-		{InvocationID: "a", ActiveState: "active", NRestarts: 7},
-		{InvocationID: "a", ActiveState: "deactivating", JobID: 1, NRestarts: 7},
-		{InvocationID: "a", ActiveState: "failed", Result: "timeout", NRestarts: 7}, // a planned stop
-		{InvocationID: "b", ActiveState: "activating", SubState: "auto-restart", Result: "exit-code", ExecMainStatus: 1},
-		{InvocationID: "c", ActiveState: "active", NRestarts: 1},
-		{InvocationID: "d", ActiveState: "active", NRestarts: 2}, // a crash between two observations
-		{InvocationID: "d", ActiveState: "activating", SubState: "auto-restart", Result: "oom-kill", NRestarts: 2},
-		{InvocationID: "d", ActiveState: "activating", SubState: "auto-restart", Result: "oom-kill", NRestarts: 2},
-		{InvocationID: "e", ActiveState: "active", NRestarts: 3},
-	} {
-		c.observe(s, time.Now())
-	}
-	if e := c.exits; e.crashes != 2 || e.failedStarts != 1 || e.last.Cause != model.ExitOutOfMemory {
-		t.Errorf("got %+v, want two crashes, one failed start, and a lack of memory", e)
 	}
 }
 
@@ -71,23 +41,6 @@ func TestMemoryKills(t *testing.T) {
 	if exit := now.Add(2 * time.Hour); k.explain(exit, exit) {
 		t.Error("the same kill explains a second exit")
 	}
-}
-
-// TestCrashesOnHungDisk checks that a write that hangs does not stop the observation of etcd's unit.
-func TestCrashesOnHungDisk(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		thaw, saved := make(chan struct{}), make(chan record.Crashes, 2)
-		c := unitCrashes{save: withoutHanging(func(c record.Crashes) error { <-thaw; saved <- c; return nil })}
-		failed := units.UnitState{InvocationID: "a", ActiveState: "failed"}
-		c.observe(units.UnitState{InvocationID: "a", ActiveState: "active"}, time.Now())
-		c.observe(failed, time.Now())
-		close(thaw)
-		synctest.Wait()
-		c.observe(failed, time.Now())
-		if first, last := <-saved, <-saved; first.Count != 0 || last.Count != 1 {
-			t.Errorf("saved %+v and then %+v, want the crash last", first, last)
-		}
-	})
 }
 
 func TestProcessSigns(t *testing.T) {
