@@ -48,6 +48,9 @@ type causeText struct {
 	pattern string
 }
 
+// flagErrors matches the errors of Go's package flag.
+const flagErrors = `^(flag provided but not defined|flag needs an argument|bad flag syntax|invalid (boolean )?value ")`
+
 var (
 	systemdTexts = []causeText{
 		{model.ExitOutOfMemory, `failed with result 'oom-kill'`},
@@ -58,6 +61,8 @@ var (
 	kernelTexts = []causeText{
 		{model.ExitOutOfMemory, `out of memory|cannot allocate memory`},
 		{model.ExitNoSpace, `no space left on device|disk quota exceeded`},
+		// A mistyped directory fails in this way in the unit's sandbox. The agent's own writes find a read-only disk.
+		{model.ExitUnknown, `mkdir\b.*read-only file system`},
 		{model.ExitReadOnly, `read-only file system`},
 		{model.ExitIOError, `input/output error`},
 		{model.ExitPermission, `permission denied|operation not permitted`},
@@ -65,11 +70,17 @@ var (
 		{model.ExitPortTaken, `address already in use`},
 		{model.ExitNoAddress, `cannot assign requested address`},
 	}
-	etcdTexts = slices.Concat(kernelTexts, []causeText{
-		{model.ExitCertificate, `x509: |tls: `},
-		{model.ExitSetting, `failed to verify flags|flag provided but not defined|conflicting environment variable|invalid value "`},
+	// settingTexts come first, because these errors can quote any value and any path.
+	settingTexts = []causeText{
+		{model.ExitSetting, flagErrors + `|^failed to verify flags|^conflicting environment variable|^panic: unrecognized level|` +
+			`error setting up initial cluster|initial cluster configuration|missing from --initial-|error parsing compactionretention|unsupported compaction mode|` +
+			`unexpected tls (cipher suite|version)|must be provided for|must both be present|invalid auth options|: invalid port`},
+	}
+	etcdTexts = slices.Concat(settingTexts, kernelTexts, []causeText{
+		{model.ExitCertificate, ` (x509|tls): `}, // without the space, it can be the end of a path
 		{model.ExitDamagedFiles, `crc mismatch|invalid database|checksum error|freepages: failed|wal: (file|snapshot) not found|max entry size limit exceeded|` +
-			`snap: |assertion failed: page|invalid freelist page|failed to find database snapshot file|was the raft log corrupted`},
+			`snap: (no available snapshot|empty snapshot|snapshot file doesn't exist)|assertion failed: page|invalid freelist page|` +
+			`failed to find database snapshot file|was the raft log corrupted`},
 	})
 )
 
@@ -92,7 +103,7 @@ var causeBySystemd, causeByWrapper, causeByEtcd = matcher(systemdTexts), matcher
 
 var (
 	// plainEnd matches how Go's runtime and its package flag end a program.
-	plainEnd = regexp.MustCompile(`^(panic: |fatal error: |flag provided but not defined|invalid value ")`)
+	plainEnd = regexp.MustCompile(`^panic: |^fatal error: |` + flagErrors)
 	// consoleLine matches etcd's console format: the time, the level, the logger and the caller, the message, and the fields.
 	consoleLine = regexp.MustCompile(`^\d{4}-\S+\t([a-z]+)\t(?:\S+\t)*?\S+\.go:\d+\t([^\t]*)\t?(.*)`)
 	// fixedText matches a message that has no room for a path, an address or a key. etcd puts those into other fields.

@@ -46,6 +46,9 @@ func TestBestEvidence(t *testing.T) {
 		{"panic: freepages: failed to get all reachable pages\n\ngoroutine 1 [running]:" + cleanup + ended, model.ExitDamagedFiles, ""},
 		{"fatal error: runtime: out of memory" + cleanup + ended, model.ExitOutOfMemory, ""},
 		{"panic: runtime error: index out of range" + cleanup + ended, model.ExitUnknown, ""},
+		{`{"level":"fatal","msg":"a","error":"cannot access data directory: open /var/lib/etcd/.touch: read-only file system"}`, model.ExitReadOnly, ""},
+		{`{"level":"fatal","msg":"a","error":"cannot access data directory: mkdir /vra: read-only file system"}`, model.ExitUnknown, ""},
+		{`{"level":"fatal","msg":"a","error":"snap: snapshot file doesn't exist"}`, model.ExitDamagedFiles, ""},
 		// Without a word of etcd, systemd knows how the process has ended, and nothing else.
 		{killed + "\n" + bySystemd + "Failed with result 'oom-kill'." + cleanup, model.ExitOutOfMemory, ""},
 		{killed + cleanup, model.ExitKilled, ""},
