@@ -1,6 +1,7 @@
 package units
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -78,6 +79,9 @@ type UnitState struct {
 
 	// StatusText is the last status that the service sent with sd_notify.
 	StatusText string
+
+	// MemoryLimit is the lowest of MemoryHigh=, MemoryMax= and MemoryLimit= in bytes, or 0 without a limit.
+	MemoryLimit int64
 }
 
 // Stopped reports whether the unit is inactive or failed. A unit that waits for its automatic
@@ -223,6 +227,12 @@ func parseState(unit string, props map[string]any) (UnitState, error) {
 		st.NeverActive = v == 0
 		if v != 0 {
 			st.LastActive = time.UnixMicro(int64(v)).UTC()
+		}
+	}
+	for _, name := range []string{"MemoryHigh", "MemoryMax", "MemoryLimit"} {
+		v, _ := props[name].(uint64)
+		if limit := int64(v); limit > 0 { // infinity becomes -1
+			st.MemoryLimit = min(limit, cmp.Or(st.MemoryLimit, limit))
 		}
 	}
 	if v, ok := props["Job"].([]any); ok && len(v) == 2 { // D-Bus type (uo): the id and the path of the job

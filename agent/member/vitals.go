@@ -52,10 +52,11 @@ func (r *Sampler) Sample(ctx context.Context, v *model.View) vitals.Sample {
 	ctx = context.WithoutCancel(ctx) // a check can outlast this sample
 	pid, serves := v.Unit.Value.MainPID, v.LocalHealth.Known() && v.LocalHealth.Value.Serves
 	r.addDisk(ctx, &s, pid, serves)
-	r.process.add(&s, pid, serves)
+	exits := r.Unit.Exits()
+	r.process.add(&s, pid, serves, exits.State.MemoryLimit)
 	r.addAccepts(ctx, &s, v)
 	r.ports.add(ctx, &s, v)
-	r.exits.add(ctx, &s, r.Unit.Config.Unit, r.Unit.Exits())
+	r.exits.add(ctx, &s, r.Unit.Config.Unit, exits)
 	return s
 }
 

@@ -27,6 +27,8 @@ type otherPort struct {
 type portChecker struct {
 	check    unblock.Call[map[otherPort]bool]
 	failures map[otherPort]int // in a row
+	// etcdEnv has the variables of the last process of etcd that was seen. Only the running check uses it.
+	etcdEnv map[string]string
 }
 
 // add does not wait for the connections. A later sample gets their results.
@@ -55,8 +57,16 @@ func (c *portChecker) add(ctx context.Context, s *vitals.Sample, v *model.View) 
 	slices.Sort(s.ClosedPeerPorts)
 	if isDue && len(ports) > 0 {
 		pid := v.Unit.Value.MainPID
-		c.check.Start(func() map[otherPort]bool { return findClosed(ctx, ports, environmentOf(pid)) })
+		c.check.Start(func() map[otherPort]bool { return findClosed(ctx, ports, c.lastEnvironment(pid)) })
 	}
+}
+
+// lastEnvironment also knows the proxy of an etcd that has ended, which its next start will use again.
+func (c *portChecker) lastEnvironment(pid int) map[string]string {
+	if env := environmentOf(pid); env != nil {
+		c.etcdEnv = env
+	}
+	return c.etcdEnv
 }
 
 // portsToCheck returns the URLs of the voters whose agents report that etcd listens. A client port needs a check

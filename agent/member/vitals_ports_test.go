@@ -3,6 +3,7 @@ package member
 import (
 	"net"
 	"net/url"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -63,5 +64,13 @@ func TestProxyOfEtcd(t *testing.T) {
 		if got := hasProxy(&url.URL{Scheme: "https", Host: host + ":2380"}, etcdEnv); got != want {
 			t.Errorf("%s has a proxy: %t, want %t", host, got, want)
 		}
+	}
+}
+
+func TestEnvironmentOutlivesEtcd(t *testing.T) {
+	var c portChecker
+	alive := c.lastEnvironment(os.Getpid())
+	if dead := c.lastEnvironment(0); len(alive) == 0 || len(dead) != len(alive) {
+		t.Errorf("got %d variables of the process, and %d after its end, want the same", len(alive), len(dead))
 	}
 }

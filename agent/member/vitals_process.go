@@ -21,6 +21,8 @@ type processReader struct {
 	groupsAt time.Time
 	// held has the threads that waited in the kernel at the last sample, by id.
 	held map[string]heldThread
+	// lastLimit is the memory limit of the last process that was seen alive.
+	lastLimit int64
 }
 
 // groupsEvery is how often the agent looks for a new control group or memory limit while etcd serves.
@@ -33,19 +35,23 @@ type heldThread struct {
 }
 
 // add adds the signs of a process. It looks for a stopped process or thread only while etcd does not serve.
-func (r *processReader) add(s *vitals.Sample, pid int, serves bool) {
+//
+// Without a process, it adds the memory limit of the last one, which can have killed it. exitLimit is that of the
+// unit at the last exit. It comes first, because a lower limit can kill etcd before the next sample.
+func (r *processReader) add(s *vitals.Sample, pid int, serves bool, exitLimit int64) {
 	if pid != r.pid {
-		*r = processReader{root: r.root, pid: pid}
-	}
-	if pid == 0 {
-		return
+		*r = processReader{root: r.root, pid: pid, lastLimit: r.lastLimit}
 	}
 	root := cmp.Or(r.root, "/")
 	proc := filepath.Join(root, "proc", strconv.Itoa(pid))
-	if !serves || time.Since(r.groupsAt) > groupsEvery {
+	if pid != 0 && (!serves || time.Since(r.groupsAt) > groupsEvery) {
 		r.groups, r.groupsAt = findGroups(root, proc), time.Now()
 	}
-	s.Process = r.groups.signs()
+	if _, err := os.Stat(proc); err != nil { // the unit can still name a process that has ended
+		s.Process.MemoryLimit = cmp.Or(exitLimit, r.lastLimit)
+		return
+	}
+	s.Process, r.lastLimit = r.groups.signs(), r.groups.memoryLimit
 	if !s.Files.Known {
 		s.Files = openFiles(proc) // at its limit, etcd cannot serve its metrics
 	}

@@ -60,10 +60,33 @@ func TestProcessSigns(t *testing.T) {
 		r := processReader{root: t.TempDir()}
 		writeBelow(t, r.root, tt.files)
 		var s vitals.Sample
-		if r.add(&s, 7, false); s.Process != tt.want {
+		if r.add(&s, 7, false, 0); s.Process != tt.want {
 			t.Errorf("%s: got %+v, want %+v", name, s.Process, tt.want)
 		}
 	}
+}
+
+func TestMemoryLimitOutlivesEtcd(t *testing.T) {
+	r := processReader{root: t.TempDir()}
+	want := func(when string, pid int, exitLimit, limit int64) {
+		t.Helper()
+		var s vitals.Sample
+		if r.add(&s, pid, false, exitLimit); s.Process.MemoryLimit != limit {
+			t.Errorf("%s: got the limit %d, want %d", when, s.Process.MemoryLimit, limit)
+		}
+	}
+	writeBelow(t, r.root, map[string]string{"proc/7/cgroup": "0::/e\n", "sys/fs/cgroup/e/memory.max": "1000\n"})
+	want("etcd runs", 7, 0, 1000)
+	if err := os.RemoveAll(r.root); err != nil {
+		t.Fatal(err)
+	}
+	want("systemd has not reported the end", 7, 0, 1000)
+	want("etcd has ended", 0, 0, 1000)
+	want("the limit was lowered after the last sample", 0, 50, 50)
+	want("the next process has ended before a sample", 8, 50, 50)
+	writeBelow(t, r.root, map[string]string{"proc/9/cgroup": "0::/e\n", "sys/fs/cgroup/e/memory.max": "max\n"})
+	want("the operator has removed the limit", 9, 50, 0)
+	want("that process has ended", 0, 0, 0)
 }
 
 // TestHeldThread checks that only a thread that does not run between two samples counts as hung.
