@@ -115,7 +115,8 @@ etcd-versions:
 		[ $$v != $(FLATCAR) ] || test/tools/download.sh test/etcd/$$v || { [ $$? = 3 ] && continue; exit 1; }; \
 		test/etcd/build.sh $$v || exit 1; \
 		echo "etcd $$v:"; $(TEST) -vet=off -count=1 $(only) $(or $(PACKAGES),./agent/etcd/...) -etcd $$v || exit 1; \
-		$(TEST) -vet=off -count=1 ./agent/member -run 'TestSettingsWithEtcd|TestLog' -etcd-upgrade $$v,3.6 -etcd $$v || exit 1; \
+		$(TEST) -vet=off -count=1 ./agent/internal/etcdunit -run TestSettingsWithEtcd -etcd-upgrade $$v,3.6 -etcd $$v || exit 1; \
+		$(TEST) -vet=off -count=1 ./agent/internal/backupjobs -run TestLog -etcd $$v || exit 1; \
 		$(TEST) -vet=off -count=1 ./agent/internal/gateway ./test/gateway -etcd $$v || exit 1; \
 	done
 
@@ -189,7 +190,7 @@ clients: etcd
 .PHONY: minio-check
 minio-check: etcd
 	@test/tools/conda.sh minio minio-server=2025.01.20.14.49.07 >/dev/null || { test $$? = 3; exit; }; \
-	$(TEST) $(TAGS),systems -count=1 -timeout 20m -v -exec $(abspath test/world/s3proc/isolated.sh) -run '^TestMinIO$$' ./agent/member $(FLAGS)
+	$(TEST) $(TAGS),systems -count=1 -timeout 20m -v -exec $(abspath test/world/s3proc/isolated.sh) -run '^TestMinIO$$' ./agent/internal/backupjobs $(FLAGS)
 
 # Makes mistakes in a real Kubernetes, such as deleting a namespace, and follows the manual to undo them.
 .PHONY: namespace-check

@@ -50,7 +50,10 @@
 //
 // etcd and its data:
 //
-//	agent/member                     operates the etcd member on this node
+//	agent/internal/etcdunit          configures, starts and stops etcd's unit; finds and archives its data
+//	agent/internal/etcdchange        applies a new version or new settings, and falls back
+//	agent/internal/sampler           reads the member's vital signs, and why etcd has ended
+//	agent/member                     defragments the member, checks its certificates, and builds a new cluster
 //	agent/etcd                       the etcd client: members, health and the lock
 //	agent/etcd/datadir               inspects and archives the data directory
 //	agent/etcd/defrag                defragments the database of a stopped etcd
@@ -59,6 +62,7 @@
 //
 // Backups and restores:
 //
+//	agent/internal/backupjobs        uploads the snapshots and the log of this node's member
 //	agent/backup                     stores snapshots and the log in S3 or in a directory
 //	agent/reserve                    keeps quorumd's files from taking the space that etcd needs
 //	agent/internal/logentry          the entries of the stored log

@@ -16,8 +16,12 @@ import (
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/internal/backupjobs"
+	"github.com/quorumd/quorumd/agent/internal/etcdchange"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/internal/gateway"
 	"github.com/quorumd/quorumd/agent/internal/packets"
+	"github.com/quorumd/quorumd/agent/internal/sampler"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
@@ -32,7 +36,7 @@ func (n *node) commonDeps(self model.Self, p parts) agent.Deps {
 	meter := new(packets.Meter)
 	all := agent.Deps{
 		Platform:     p.deps(n.cfg),
-		MemberReader: p.client, Members: member.Changer{Client: p.client, Backups: &n.backups}, Lock: p.client,
+		MemberReader: p.client, Members: backupjobs.Changer{Client: p.client, Backups: &n.backups}, Lock: p.client,
 		Peers:         peer.Reader{Client: peer.NewMeteredClient(n.certs.Peer, meter), URL: n.cfg.AgentURL},
 		Network:       &peer.Network{Meter: meter, URL: n.cfg.AgentURL},
 		Certs:         n.certs,
@@ -76,22 +80,22 @@ func (n *node) addMemberDeps(ctx context.Context, all *agent.Deps, self model.Se
 
 // addEtcdDeps adds the dependencies that observe etcd on this node, and those that control it unless it has
 // an owner. It changes nothing on the node. With an owner, the second result is nil.
-func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) (*member.Unit, *member.Changes) {
+func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) (*etcdunit.Unit, *etcdchange.Changes) {
 	unit := p.unit
 	unit.Machine = func() (record.MachineID, string, error) { return ThisMachine(n.cfg.Systemd) }
 	all.Certs = n.certs.CheckMember(all.Certs, n.cfg.Certificates.CA != "", unit)
 	all.Presented = &member.Presented{Sets: n.certs, Address: p.address, IsLocal: static.IsLocal}
 	all.Gateway = &gateway.Checker{Client: p.client, Own: n.certs.Client, Dial: unit.Routes().Dial, Setup: unit.GatewaySetup}
-	all.Storage = &member.Storage{Store: n.store, Dirs: unit.Dirs(), Self: unit.Self.Instance}
+	all.Storage = &etcdunit.Storage{Store: n.store, Dirs: unit.Dirs(), Self: unit.Self.Instance}
 	all.Comparer = p.client
-	all.Snapshot = member.SnapshotSaver{Client: p.client, Dirs: unit.Dirs(), View: n.view(self), To: etcd.Snapshots{Dir: filepath.Join(n.cfg.StateDir, "snapshots"), Keep: keepSnapshots}}
+	all.Snapshot = backupjobs.SnapshotSaver{Client: p.client, Dirs: unit.Dirs(), View: n.view(self), To: etcd.Snapshots{Dir: filepath.Join(n.cfg.StateDir, "snapshots"), Keep: keepSnapshots}}
 	ports := unit.Ports
 	all.LocalEtcd = member.LocalEtcdReader{Client: p.client, Ports: ports}
 	all.Links = member.LinkReader{Client: p.client, MetricsURL: ports.Metrics}
-	all.Vitals = &member.Sampler{Client: p.client, Unit: unit}
+	all.Vitals = &sampler.Sampler{Client: p.client, Unit: unit}
 	all.PeerURLs = member.PeerURLChecker{Self: self, Advertised: unit.AdvertisedPeerURLs, IsLocal: static.IsLocal, Routes: unit.Routes(), Host: p.node().Host}
 	if n.cfg.Etcd.HasOwner() {
-		process := &member.Process{Unit: unit, View: n.view(self)}
+		process := &etcdunit.Process{Unit: unit, View: n.view(self)}
 		all.States, all.Unit, all.Version = process, process, process
 		return unit, nil
 	}
@@ -99,8 +103,8 @@ func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) (*member.U
 }
 
 // addUnitDeps adds the dependencies that need etcd's unit.
-func (n *node) addUnitDeps(all *agent.Deps, self model.Self, p parts) *member.Changes {
-	unit, changer := p.unit, member.Changer{Client: p.client, Backups: &n.backups}
+func (n *node) addUnitDeps(all *agent.Deps, self model.Self, p parts) *etcdchange.Changes {
+	unit, changer := p.unit, backupjobs.Changer{Client: p.client, Backups: &n.backups}
 	loaded := &member.LoadedCAs{Sets: n.certs, Unit: unit}
 	if p.issuer != nil {
 		loaded.Postponed = func() bool { return p.issuer.Change().AcceptsOld }
@@ -116,7 +120,7 @@ func (n *node) addUnitDeps(all *agent.Deps, self model.Self, p parts) *member.Ch
 		unit.BeforeStart = b.BeforeStart
 	}
 	all.Successor, all.Offline = next, member.Defragmenter{Unit: unit, Etcd: changer}
-	changes := member.NewChanges(unit, changer)
+	changes := etcdchange.NewChanges(unit, changer)
 	all.Changes = changes
 	return changes
 }
@@ -125,7 +129,7 @@ func (n *node) addUnitDeps(all *agent.Deps, self model.Self, p parts) *member.Ch
 // endpoints, addWorkerDeps also starts the discovery of the members.
 func (n *node) addWorkerDeps(ctx context.Context, g *errgroup.Group, all *agent.Deps, p parts) {
 	all.States, all.Unit, all.Version = noEtcd{}, noEtcd{}, noEtcd{}
-	all.Storage = workerStorage{&member.Storage{Store: n.store}}
+	all.Storage = workerStorage{&etcdunit.Storage{Store: n.store}}
 	if len(n.cfg.Etcd.Endpoints) > 0 {
 		return
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/internal/backupjobs"
 	"github.com/quorumd/quorumd/agent/internal/backuprules"
-	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/agent/sleep"
@@ -29,18 +29,18 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 	if err != nil {
 		return err
 	}
-	b := &member.Backups{Store: store, Client: p.client, Dirs: dirs, View: n.view(self), Every: c.Every, Rate: c.Rate, Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, member.FinalName)}
+	b := &backupjobs.Backups{Store: store, Client: p.client, Dirs: dirs, View: n.view(self), Every: c.Every, Rate: c.Rate, Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, backupjobs.FinalName)}
 	b.Findings, b.Marked, b.Replaced = n.findings, n.backupMarked, n.store.LoadReplaced
 	all.Backups, all.ReviewBackups = b, b.Review
 	if c.Log.On() {
 		b.KeepLog = c.Log.Keep
-		all.UploadLog = (&member.LogUploader{Backups: b, Every: c.Log.Every, GapWait: backuprules.GapWait, Checked: n.logChecked, Made: n.backupMade}).Run
+		all.UploadLog = (&backupjobs.LogUploader{Backups: b, Every: c.Log.Every, GapWait: backuprules.GapWait, Checked: n.logChecked, Made: n.backupMade}).Run
 	}
 	if b.Keep = c.Keep; b.Keep.On() || c.Log.On() {
 		all.PruneBackups = b.Prune
 	}
 	if store.Dir() != "" {
-		all.MakeRoom = (&member.RoomKeeper{Backups: b, CutsLog: c.Log.On()}).MakeRoom
+		all.MakeRoom = (&backupjobs.RoomKeeper{Backups: b, CutsLog: c.Log.On()}).MakeRoom
 	}
 	n.backups.Store(b)
 	return nil
@@ -128,7 +128,7 @@ func (n *node) makeBackup(ctx context.Context, progress func(sent, total int64))
 		return backup.Snapshot{}, errTooEarly
 	}
 	s, err := b.Upload(ctx, progress)
-	if wrong := (member.WrongDataError{}); errors.As(err, &wrong) {
+	if wrong := (backupjobs.WrongDataError{}); errors.As(err, &wrong) {
 		return s, control.Refusal{Text: wrong.Error()}
 	}
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/doctor"
 	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
@@ -95,7 +96,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 	if p.aws != nil {
 		all.Group = lifecycle.NewTemplateWatch(p.aws.Calls(), p.aws.Template, 0) // read the template now, and not only after an hour
 	}
-	var unit *member.Unit
+	var unit *etcdunit.Unit
 	if n.cfg.Worker() {
 		n.addWorkerDeps(ctx, g, &all, p)
 	} else {

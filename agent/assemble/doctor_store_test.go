@@ -7,13 +7,13 @@ import (
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 func TestDoctorTriesConditionalWrite(t *testing.T) {
-	server, n, p := s3proc.Start(t), &node{cfg: config.Default()}, parts{unit: &member.Unit{}}
+	server, n, p := s3proc.Start(t), &node{cfg: config.Default()}, parts{unit: &etcdunit.Unit{}}
 	n.cfg.Backup.URL = "s3://" + s3proc.Bucket
 	store, err := n.openStore(t.Context(), p)
 	if err == nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/certs"
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/issuer"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
@@ -158,7 +159,7 @@ func gatewayFile(c config.Certificates, problem string) []model.Certificate {
 }
 
 // followGatewayFile keeps etcd's next start in line with the file of its gateway, until ctx ends.
-func followGatewayFile(ctx context.Context, i *issuer.Issuer, unit *member.Unit) {
+func followGatewayFile(ctx context.Context, i *issuer.Issuer, unit *etcdunit.Unit) {
 	for {
 		select {
 		case <-ctx.Done():

@@ -14,7 +14,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/internal/backupjobs"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/kit/reference"
 )
@@ -56,10 +57,10 @@ func exportedMetrics(t *testing.T) map[string]metric {
 	t.Helper()
 	n := &node{cfg: config.Default(), log: slog.New(slog.DiscardHandler), registry: prometheus.NewRegistry()}
 	n.register()
-	p := parts{unit: &member.Unit{}} // can be empty, because the test only reads the metrics
+	p := parts{unit: &etcdunit.Unit{}} // can be empty, because the test only reads the metrics
 	all := n.commonDeps(model.Self{}, p)
 	n.addEtcdDeps(&all, model.Self{}, p)
-	all.Backups, all.UploadLog = &member.Backups{}, new(member.LogUploader).Run
+	all.Backups, all.UploadLog = &backupjobs.Backups{}, new(backupjobs.LogUploader).Run
 	recorder := histogramRecorder{n.registry, map[string]bool{}}
 	agent.New(agent.Options{Policy: n.cfg.Policy(), Metrics: recorder}, all)
 	exported := map[string]metric{}

@@ -17,7 +17,9 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/internal/backupjobs"
 	"github.com/quorumd/quorumd/agent/internal/cachange"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/issuer"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
@@ -93,7 +95,7 @@ type node struct {
 	// backups is also nil if no backups are configured.
 	loop    atomic.Pointer[agent.Agent]
 	etcd    atomic.Pointer[etcd.Client]
-	backups atomic.Pointer[member.Backups]
+	backups atomic.Pointer[backupjobs.Backups]
 	// ca is also nil if the agents issue no certificates.
 	ca atomic.Pointer[cachange.Observer]
 }
@@ -160,7 +162,7 @@ func (n *node) waitAndRun(ctx context.Context, g *errgroup.Group, rec model.Reco
 		return err
 	}
 	defer conn.Close()
-	renewal, err := n.issuer(ctx, on, &member.Unit{Conn: conn})
+	renewal, err := n.issuer(ctx, on, &etcdunit.Unit{Conn: conn})
 	if err != nil {
 		return err
 	}
@@ -188,7 +190,7 @@ type parts struct {
 	platform
 	client  *etcd.Client
 	conn    *units.Conn
-	unit    *member.Unit // nil on a worker
+	unit    *etcdunit.Unit // nil on a worker
 	address string
 	cluster string
 	issuer  *issuer.Issuer // nil if the agents issue no certificates
@@ -327,7 +329,7 @@ func (n *node) self(id lifecycle.Identity, cluster string) (model.Self, error) {
 // connect adds etcd's unit and a client for etcd to p. It returns self with the URLs of this node's member.
 func (n *node) connect(ctx context.Context, self model.Self, p *parts) (_ model.Self, err error) {
 	if !n.cfg.Worker() {
-		p.unit = member.NewUnit(ctx, p.conn, n.cfg, p.node(), self, n.log)
+		p.unit = etcdunit.NewUnit(ctx, p.conn, n.cfg, p.node(), self, n.log)
 		self, p.unit.Store = p.unit.Self, n.store
 		p.unit.HasNewConfig = n.newConfigCheck()
 	}

@@ -5,14 +5,14 @@ import (
 	"os"
 	"strings"
 
-	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/units"
 )
 
 // UseAgentSettings lets a command reach AWS in the same way as the agent, for example through a
 // proxy or another endpoint. It returns an error if systemd or the agent's unit is missing.
 func UseAgentSettings(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, member.SystemdTimeout)
+	ctx, cancel := context.WithTimeout(ctx, etcdunit.SystemdTimeout)
 	defer cancel()
 	conn, err := units.Dial(ctx, units.Options{})
 	if err != nil {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -39,7 +39,7 @@ func (noEtcd) Version(context.Context) (string, error) { return "", errWorker }
 var errWorker = errors.New("this node is a worker and runs no etcd")
 
 // workerStorage stores a worker's record. A worker has no etcd data.
-type workerStorage struct{ *member.Storage }
+type workerStorage struct{ *etcdunit.Storage }
 
 // Data returns an empty data directory.
 func (workerStorage) Data() (model.Data, error) { return model.Data{Empty: true}, nil }

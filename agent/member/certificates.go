@@ -11,8 +11,8 @@ import (
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/certs"
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/units/launch"
 )
 
 // CertSets contains the certificate files for etcd's client port and for its peer port. A field
@@ -58,7 +58,7 @@ func (c CertSets) Certificates() []model.Certificate {
 // LearnNames tells the certificates the names that the members advertise, as far as this node knows
 // them before it has read the member list. Members that existed before quorumd can have certificates
 // with only their host names. The parameter address is this node's IP address.
-func (c CertSets) LearnNames(u *Unit, address string) {
+func (c CertSets) LearnNames(u *etcdunit.Unit, address string) {
 	if c.Client == nil && c.Peer == nil {
 		return
 	}
@@ -71,20 +71,10 @@ func (c CertSets) LearnNames(u *Unit, address string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
 	// After an error, the names stay unknown. If a certificate needs them, its rejection is reported.
-	if client, peer, err := u.advertisedURLs(ctx); err == nil {
-		c.Client.SetOwnURLs(address, strings.Split(client, ","))
-		c.Peer.SetOwnURLs(address, strings.Split(peer, ","))
+	if etcd, err := u.NextStart(ctx); err == nil {
+		c.Client.SetOwnURLs(address, strings.Split(etcd.Option("advertise-client-urls").Text, ","))
+		c.Peer.SetOwnURLs(address, strings.Split(etcd.Option("initial-advertise-peer-urls").Text, ","))
 	}
-}
-
-// advertisedURLs returns the URLs that etcd's unit advertises, separated by commas.
-func (u *Unit) advertisedURLs(ctx context.Context) (client, peer string, err error) {
-	s, err := u.Conn.Service(ctx, u.Config.Unit)
-	if err != nil {
-		return "", "", err
-	}
-	etcd := launch.Read(s.Unit) // an unknown value is empty, and does not affect the other one
-	return etcd.Option("advertise-client-urls").Text, etcd.Option("initial-advertise-peer-urls").Text, nil
 }
 
 // rejected describes the certificates of servers that this node has rejected recently.
@@ -96,7 +86,7 @@ func (c CertSets) rejected() []string {
 type memberCertificates struct {
 	agent.CertificateFiles
 	sets CertSets
-	unit *Unit
+	unit *etcdunit.Unit
 	// presented are the operator's certificates that etcd presents if the agent configures it.
 	presented []presentedFile
 }
@@ -109,13 +99,13 @@ type presentedFile struct {
 
 // CheckMember prepares the certificates for the connections to the members, and returns
 // files with the additional checks. issued says whether the agents issue the certificates.
-func (c CertSets) CheckMember(files agent.CertificateFiles, issued bool, u *Unit) agent.CertificateFiles {
+func (c CertSets) CheckMember(files agent.CertificateFiles, issued bool, u *etcdunit.Unit) agent.CertificateFiles {
 	c.LearnNames(u, u.Address)
 	m := memberCertificates{CertificateFiles: files, sets: c, unit: u}
-	if !issued && !u.Self.OwnSettings { // [Unit.JoinObstacles] checks the unit's own files
+	if !issued && !u.Self.OwnSettings { // [etcdunit.Unit.JoinObstacles] checks the unit's own files
 		cert, key := u.Config.ServerPair()
 		server, _ := certs.New(certs.Files{CA: u.Config.CAFile, Cert: cert, Key: key}, nil) // nil without TLS
-		m.presented = []presentedFile{{server, cmp.Or(u.node.ClientHost(), u.Address)}, {c.Peer, cmp.Or(u.node.Host, u.Address)}}
+		m.presented = []presentedFile{{server, cmp.Or(u.Node().ClientHost(), u.Address)}, {c.Peer, cmp.Or(u.Node().Host, u.Address)}}
 	}
 	return m
 }

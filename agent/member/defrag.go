@@ -4,21 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/defrag"
+	"github.com/quorumd/quorumd/agent/internal/backupjobs"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// startAfterDefrag limits the requests that start etcd again. It is shorter than the 30 s that
-// systemd gives the agent to stop.
-const startAfterDefrag = 20 * time.Second
-
 // Defragmenter defragments this node's member while etcd is stopped.
 type Defragmenter struct {
-	Unit *Unit
-	Etcd Changer
+	Unit *etcdunit.Unit
+	Etcd backupjobs.Changer
 }
 
 // Defragment implements [agent.OfflineDefragmenter].
@@ -31,8 +28,8 @@ func (d Defragmenter) Defragment(ctx context.Context, clientURL string) (model.R
 		d.Unit.Log.Warn("cannot stop etcd for the defragmentation", "error", err)
 		return model.Defragmentation{Why: err.Error()}, d.online(ctx, clientURL)
 	}
-	d.Etcd.endUploads()
-	if err := d.Unit.whileStopped(ctx, file); err != nil {
+	d.Etcd.EndUploads()
+	if err := whileStopped(ctx, d.Unit, file); err != nil {
 		return model.Defragmentation{Offline: true}, fmt.Errorf("defragment: %w", err)
 	}
 	return model.Defragmentation{Offline: true}, nil
@@ -55,7 +52,7 @@ func (d Defragmenter) prepare(ctx context.Context, clientURL string) (*defrag.Co
 	if err != nil {
 		return nil, err
 	}
-	if err := d.Unit.checkRestart(ctx, running.Version); err != nil {
+	if err := checkRestart(ctx, d.Unit, running.Version); err != nil {
 		return nil, err
 	}
 	dirs, err := d.Unit.Dirs().Find(ctx)
@@ -72,7 +69,7 @@ func (d Defragmenter) prepare(ctx context.Context, clientURL string) (*defrag.Co
 
 // checkRestart returns an error if a stop and a start of the unit would do more than restart the
 // same etcd. The parameter running is the version of the running etcd.
-func (u *Unit) checkRestart(ctx context.Context, running string) error {
+func checkRestart(ctx context.Context, u *etcdunit.Unit, running string) error {
 	s, err := u.Conn.Service(ctx, u.Config.Unit)
 	if err != nil {
 		return err
@@ -100,7 +97,7 @@ func (u *Unit) checkRestart(ctx context.Context, running string) error {
 // whileStopped stops etcd, replaces its database with the copy, and starts etcd in any case. It
 // closes the copy. It does not forbid the start, and writes no settings. So if the agent fails in
 // between, the next agent process or the next boot starts etcd.
-func (u *Unit) whileStopped(ctx context.Context, file *defrag.Copy) error {
+func whileStopped(ctx context.Context, u *etcdunit.Unit, file *defrag.Copy) error {
 	err := u.Stop(ctx, model.StopEtcd{Pause: true})
 	if err == nil {
 		err = file.Replace(ctx, func() error {
@@ -115,9 +112,6 @@ func (u *Unit) whileStopped(ctx context.Context, file *defrag.Copy) error {
 		err = context.Cause(ctx)
 	}
 	// Free the space of a failed copy first, because etcd needs room to start.
-	_ = file.Close() // the file is either synced or not needed
-	// etcd must also start if the action was canceled. Replace explains why this is a restart.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), startAfterDefrag)
-	defer cancel()
-	return errors.Join(err, u.Conn.ResetFailed(ctx, u.Config.Unit), u.Conn.Restart(ctx, u.Config.Unit))
+	_ = file.Close()                       // the file is either synced or not needed
+	return errors.Join(err, u.Resume(ctx)) // Replace explains why this must be a restart
 }

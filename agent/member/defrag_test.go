@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/test/world/fakesystemd"
 	"github.com/quorumd/quorumd/units"
 )
@@ -31,8 +32,8 @@ func TestDefragDoesNotUpgrade(t *testing.T) {
 	}
 	t.Cleanup(conn.Close)
 	for next, want := range map[unitVersion]string{"": "<nil>", "3.6.17": "<nil>", "3.7.3": unit + " would start etcd 3.7.3 instead of 3.6.16"} {
-		u := &Unit{Conn: conn, Config: config.Etcd{Unit: unit}, Version: next}
-		if got := fmt.Sprint(u.checkRestart(t.Context(), "3.6.16")); got != want {
+		u := &etcdunit.Unit{Conn: conn, Config: config.Etcd{Unit: unit}, Version: next}
+		if got := fmt.Sprint(checkRestart(t.Context(), u, "3.6.16")); got != want {
 			t.Errorf("the unit has the version %q: got %s, want %s", next, got, want)
 		}
 	}

@@ -7,14 +7,14 @@ import (
 	"sync"
 
 	"github.com/quorumd/quorumd/agent/certs"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/units/launch"
 )
 
 // LoadedCAs compares the CAs that this node's etcd has loaded with its CA files.
 type LoadedCAs struct {
 	Sets CertSets
-	Unit *Unit
+	Unit *etcdunit.Unit
 	// Postponed reports whether a replacement of the CA is under way that will restart etcd at its end. It can be nil.
 	Postponed func() bool
 
@@ -27,7 +27,7 @@ type LoadedCAs struct {
 
 type loadedState struct{ run, caFiles, certFiles string }
 
-// Pending is for [Unit.OtherChanges].
+// Pending is for [etcdunit.Unit.OtherChanges].
 func (l *LoadedCAs) Pending(ctx context.Context) []string {
 	if l.Sets == (CertSets{}) {
 		return nil
@@ -67,11 +67,10 @@ func (l *LoadedCAs) compare(ctx context.Context) (differ bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, presentedWithin)
 	defer cancel()
 	u := l.Unit
-	service, err := u.Conn.Service(ctx, u.Config.Unit)
+	etcd, err := u.NextStart(ctx)
 	if err != nil {
 		return false, err
 	}
-	etcd := launch.Read(service.Unit)
 	for _, port := range []struct {
 		set               *certs.Set
 		url, option, file string

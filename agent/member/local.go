@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"time"
 
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/model"
@@ -19,19 +18,13 @@ func (r LocalEtcdReader) LocalEtcd(ctx context.Context) model.LocalEtcd {
 	return r.Client.LocalEtcd(ctx, r.Ports)
 }
 
-// SnapshotSaver saves snapshots of this node's member.
-type SnapshotSaver struct {
-	Client *etcd.Client
-	View   func() model.View // returns the newest observations
-	To     etcd.Snapshots
-	Dirs   *Dirs // for etcd's reserve; without it, To.Guard applies
+// LinkReader checks the connections between this node's member and the other members.
+type LinkReader struct {
+	Client     *etcd.Client
+	MetricsURL string
 }
 
-// Snapshot saves a snapshot and returns its path.
-func (s SnapshotSaver) Snapshot(ctx context.Context) (string, error) {
-	v := s.View()
-	if s.Dirs != nil {
-		s.To.Guard = s.Dirs.Reserve(ctx)
-	}
-	return s.Client.Snapshot(ctx, v.MemberURL(), s.To, time.Now())
+// Links implements [agent.LinkReader].
+func (r LinkReader) Links(ctx context.Context, clientURL string) (model.Links, error) {
+	return r.Client.Links(ctx, etcd.Ports{Client: clientURL, Metrics: r.MetricsURL})
 }

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -23,15 +24,9 @@ type PeerURLChecker struct {
 	// IsLocal reports whether this machine has an address.
 	IsLocal func(netip.Addr) bool
 	// Routes show which other addresses lead to this machine.
-	Routes Routes
+	Routes etcdunit.Routes
 	// Host is the host of this node's entry. Default: Self.Address.
 	Host string
-}
-
-// AdvertisedPeerURLs returns the peer URLs in etcd's unit, or none if the unit cannot be read.
-func (u *Unit) AdvertisedPeerURLs(ctx context.Context) []string {
-	_, peer, _ := u.advertisedURLs(ctx) // empty after an error
-	return strings.Split(peer, ",")
 }
 
 // destination is where a URL leads.

@@ -12,6 +12,8 @@ import (
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/internal/backupjobs"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/reserve"
@@ -19,7 +21,7 @@ import (
 
 // Successor builds a new cluster from the data of this node's stopped etcd, or from a snapshot.
 type Successor struct {
-	Dirs  *Dirs
+	Dirs  *etcdunit.Dirs
 	Self  model.Self
 	Etcd  agent.VersionReader
 	Store *backup.Store // nil without backups
@@ -177,7 +179,7 @@ func (s Successor) Record(ctx context.Context, c model.RecordCluster) error {
 	if err != nil {
 		return err
 	}
-	return RecordClusterAt(ctx, s.Store, c.Successor, s.Self.ClusterName, rebuild.HighestRevision(ctx, dirs), c.Lost)
+	return backupjobs.RecordClusterAt(ctx, s.Store, c.Successor, s.Self.ClusterName, rebuild.HighestRevision(ctx, dirs), c.Lost)
 }
 
 // NewCluster describes a new cluster whose only member is on this node.

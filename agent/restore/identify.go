@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/units"
@@ -31,7 +31,7 @@ func connect(ctx context.Context, cfg config.Config, open OpenPlatform) (*Restor
 		return nil, err
 	}
 	r := &Restore{cfg: cfg, open: open, conn: conn, store: record.Store{Dir: cfg.StateDir}}
-	r.unit = &member.Unit{Conn: conn, Config: cfg.Etcd, Store: r.store}
+	r.unit = &etcdunit.Unit{Conn: conn, Config: cfg.Etcd, Store: r.store}
 	return r, nil
 }
 
@@ -70,7 +70,7 @@ func (r *Restore) identifyInstance(ctx context.Context, rec model.Record) error 
 		return err
 	}
 	r.aws = p.AWS
-	r.unit = member.NewUnit(ctx, r.conn, r.cfg, p.Node, model.Self{Instance: p.Node.Name, Address: p.Node.Address.String()}, nil)
+	r.unit = etcdunit.NewUnit(ctx, r.conn, r.cfg, p.Node, model.Self{Instance: p.Node.Name, Address: p.Node.Address.String()}, nil)
 	r.self = r.unit.Self
 	r.self.PeerURL, r.backups = rec.PeerURL(r.self), p.ForStore(p.Store)
 	if p.Static != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
@@ -93,7 +94,7 @@ type Restore struct {
 	cfg      config.Config
 	open     OpenPlatform
 	conn     *units.Conn
-	unit     *member.Unit
+	unit     *etcdunit.Unit
 	store    record.Store
 	aws      *lifecycle.Client // nil if Managed is false, and on the platform static
 	nodeList *nodeList         // nil unless Managed is true, and the platform is static

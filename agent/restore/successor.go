@@ -8,7 +8,7 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
-	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/internal/backupjobs"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy"
 )
@@ -53,7 +53,7 @@ func (r *Restore) recordSuccessor(ctx context.Context, id model.ClusterID) (lost
 // record records the restored cluster with its revision, as the successor of the lost clusters.
 func (r *Restore) record(ctx context.Context, store *backup.Store, id model.ClusterID, name string, lost []model.ClusterID) error {
 	c := model.Successor{Cluster: id, Instance: r.self.Instance, Group: r.group.OwnARN()}
-	return member.RecordClusterAt(ctx, store, c, name, rebuild.HighestRevision(ctx, r.Job.Dirs), lost...)
+	return backupjobs.RecordClusterAt(ctx, store, c, name, rebuild.HighestRevision(ctx, r.Job.Dirs), lost...)
 }
 
 // storedRevision returns the highest revision that the backup store knows. Without backup.url, it

@@ -12,7 +12,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/units"
 	"github.com/quorumd/quorumd/units/launch"
@@ -52,7 +52,7 @@ func (r *Restore) identifyByUnit(ctx context.Context, o Options) error {
 		need("the member's peer URL", "--peer-url", err)
 	}
 	r.self.ClientURL, _ = firstValue(etcd, "advertise-client-urls", etcdDefaultClientURL) // a restore works without it
-	dirs, err := member.UnitDirs(etcd)
+	dirs, err := etcdunit.UnitDirs(etcd)
 	if wal := etcd.Path("wal-dir"); wal.Err != nil && etcd.Path("data-dir").Err == nil {
 		lacks = append(lacks, fmt.Sprintf("the directory of etcd's log: write its absolute path into the unit (%v)", wal.Err))
 	} else if !r.chooseDataDir(o.DataDir, dirs.Data) {

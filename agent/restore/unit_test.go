@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/world/fakesystemd"
 	"github.com/quorumd/quorumd/units"
@@ -23,7 +23,7 @@ func identify(t *testing.T, o Options, command ...string) (*Restore, error) {
 	conn, err := units.Dial(t.Context(), units.Options{})
 	must(t, err)
 	t.Cleanup(func() { conn.Close() })
-	r := &Restore{cfg: cfg, conn: conn, unit: &member.Unit{Conn: conn}}
+	r := &Restore{cfg: cfg, conn: conn, unit: &etcdunit.Unit{Conn: conn}}
 	return r, r.identifyByUnit(t.Context(), o)
 }
 

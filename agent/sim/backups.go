@@ -37,7 +37,7 @@ func (s *backupStore) uploadFault(m *machine) uploadFault {
 	return s.faults[m.id]
 }
 
-// uploader is the state of package member, which asks the same rules as the simulator. It ends with the agent.
+// uploader is the state of package backupjobs, which asks the same rules as the simulator. It ends with the agent.
 type uploader struct {
 	// findings are those of the last decision.
 	findings model.Findings

@@ -1,0 +1,162 @@
+package etcdchange
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/quorumd/quorumd/agent/internal/backupjobs"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/test/world/fakesystemd"
+	"github.com/quorumd/quorumd/units"
+)
+
+type fixedVersion string
+
+func (v fixedVersion) Version(context.Context) (string, error) { return string(v), nil }
+
+// watch returns the observer of a new agent process.
+func (h unitHost) watch() *Changes {
+	h.t.Helper()
+	c := NewChanges(h.Unit, backupjobs.Changer{})
+	if err := c.Keep(h.t.Context()); err != nil {
+		h.t.Fatal(err)
+	}
+	return c
+}
+
+func (h unitHost) wantPending(c *Changes, want ...string) model.Change {
+	h.t.Helper()
+	got, err := c.Observe(h.t.Context(), model.Health{})
+	if err != nil || !slices.Equal(got.Pending, want) {
+		h.t.Fatalf("got %+v and the error %v, want the pending changes %q", got, err, want)
+	}
+	return got
+}
+
+// TestFallbackLastsForOneStart also checks that each new agent process knows what runs.
+func TestFallbackLastsForOneStart(t *testing.T) {
+	const quota = "ETCD_QUOTA_BACKEND_BYTES"
+	h := newUnitHost(t, fakesystemd.Unit{ExecStart: []string{"/bin/sh", "-c", "printenv " + quota + " && exit 1; exec /bin/sleep 1000"}})
+	h.Version = fixedVersion("3.6.16")
+	h.start()
+	c := h.watch()
+	h.wantPending(c)
+	c.starts.Served = c.starts.Running // as if it had served
+	c.save()
+	h.restartAgent("quota: 3GiB")
+	c = h.watch()
+	if !h.wantPending(c, quota).CanFallBack() {
+		t.Error("a new setting has no fallback")
+	}
+	if err := c.FallBack(t.Context(), model.FallBack{}); err == nil || !strings.Contains(err.Error(), "started etcd again") {
+		t.Errorf("the fallback next to a running etcd: got %v, want a refusal", err)
+	}
+	fails := func() {
+		if err := h.Conn.Restart(t.Context(), h.Config.Unit); err != nil {
+			t.Fatal(err)
+		}
+		h.await(units.UnitState.Failed)
+	}
+	fails()
+	if err := c.FallBack(t.Context(), model.FallBack{Cause: "exit status 1"}); err != nil {
+		t.Fatal(err)
+	}
+	if got := h.wantPending(h.watch(), quota); got.Failure != "exit status 1" {
+		t.Errorf("got the failure %q, want the cause of the fallback", got.Failure)
+	}
+	h.restartAgent("")
+	if got := h.wantPending(h.watch()); got.Failure != "" {
+		t.Errorf("got the failure %q after the undo, want none", got.Failure)
+	}
+	h.restartAgent("quota: 3GiB")
+	fails()
+}
+
+// TestUnknownStartHasFallback upgrades the agent next to an etcd whose files were written again after its start.
+func TestUnknownStartHasFallback(t *testing.T) {
+	const quota = "ETCD_QUOTA_BACKEND_BYTES"
+	h := newUnitHost(t, fakesystemd.Unit{ExecStart: []string{"/bin/sleep", "1000"}})
+	h.Version = fixedVersion("3.6.16")
+	h.start()
+	h.await(func(s units.UnitState) bool { return s.ActiveState == units.ActiveStateActive })
+	state, err := h.Conn.State(t.Context(), h.Config.Unit)
+	if err == nil {
+		err = h.Store.SaveStarts(record.Starts{Run: state.InvocationID})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := h.wantPending(h.watch(), unknownStart); got.NoFallback == "" {
+		t.Errorf("got %+v, want it to say that these files have no fallback", got)
+	}
+	h.restartAgent("quota: 3GiB")
+	if got := h.wantPending(h.watch(), quota, unknownStart); !got.CanFallBack() {
+		t.Errorf("got %+v, want a fallback for a later change", got)
+	}
+}
+
+// TestUnknownStartKeepsServed checks that the agent does not forget what has served.
+func TestUnknownStartKeepsServed(t *testing.T) {
+	served := &record.Launch{Etcd: "3.6.16"}
+	c := Changes{starts: record.Starts{Run: "unknown", Served: served}}
+	state := units.UnitState{InvocationID: "unknown", MainPID: 7, ActiveState: units.ActiveStateActive}
+	if c.noteRun(state, nextStart{Launch: record.Launch{Etcd: "3.6.17"}}, true); c.starts.Served != served {
+		t.Errorf("got %+v, want the start that has served", c.starts.Served)
+	}
+}
+
+// TestNextQuota also checks that a deleted setting brings back etcd's default.
+func TestNextQuota(t *testing.T) {
+	const quota = "ETCD_QUOTA_BACKEND_BYTES"
+	h := newUnitHost(t, fakesystemd.Unit{ExecStart: []string{"/bin/sleep", "1000"}})
+	h.Version = fixedVersion("3.6.16")
+	h.start()
+	c := h.watch()
+	if got := h.wantPending(c).Quota; got != 0 {
+		t.Errorf("got the quota %d for a unit that has never set one, want it to be unknown", got)
+	}
+	h.restartAgent("quota: 3GiB")
+	c = h.watch()
+	if got := h.wantPending(c, quota).Quota; got != 3<<30 {
+		t.Errorf("got the quota %d, want 3 GiB", got)
+	}
+	_, next, err := c.read(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.starts.Running = &next.Launch // as if etcd had restarted
+	c.save()
+	h.restartAgent("")
+	if got := h.wantPending(h.watch(), quota).Quota; got != defaultQuota {
+		t.Errorf("got the quota %d after its deletion, want 2 GiB", got)
+	}
+}
+
+// TestUndoKeepsSuspect undoes a setting with which etcd runs, and has never served.
+func TestUndoKeepsSuspect(t *testing.T) {
+	const quota = "ETCD_QUOTA_BACKEND_BYTES"
+	h := newUnitHost(t, fakesystemd.Unit{ExecStart: []string{"/bin/sleep", "1000"}})
+	h.Version = fixedVersion("3.6.16")
+	h.start()
+	c := h.watch()
+	c.starts.Served = c.starts.Running // as if it had served
+	c.save()
+	h.restartAgent("quota: 16MiB")
+	c = h.watch()
+	_, next, err := c.read(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.starts.Running = &next.Launch // as if etcd had restarted
+	c.save()
+	if full := (model.Health{Serves: true, DBSize: 20 << 20, Quota: 16 << 20}); !c.lostRoom(full) {
+		t.Error("a member without room in its new quota counts as serving")
+	}
+	h.restartAgent("")
+	if got := h.wantPending(h.watch(), quota); !slices.Equal(got.Suspect, []string{quota}) || !got.Runs || got.Unproven != nil {
+		t.Errorf("got %+v, want the running start as the suspect", got)
+	}
+}

@@ -1,0 +1,118 @@
+package sampler
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
+	"github.com/quorumd/quorumd/agent/internal/unblock"
+	"github.com/quorumd/quorumd/agent/internal/vitals"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/reserve"
+)
+
+// While all is well, the checks that cost more than a read are rare. Otherwise each sample has them. The
+// intervals are a little below a multiple of the time between two samples.
+const (
+	diskEvery    = 14 * time.Second
+	connectEvery = 29 * time.Second
+	// connectWithin is the default of etcdctl's --dial-timeout.
+	connectWithin = 2 * time.Second
+	// checkWait is how long a sample waits for a check. The next sample gets a later result.
+	checkWait = 20 * time.Millisecond
+)
+
+// Sampler reads the raw vital signs of this node's member. Only one goroutine may use it.
+type Sampler struct {
+	Client *etcd.Client
+	Unit   *etcdunit.Unit
+
+	process processReader
+	exits   exitReader
+	ports   portChecker
+
+	findDirs unblock.Call[reserve.Guard]
+	dirs     reserve.Guard
+	dirsOf   int // the process for which dirs was found
+
+	checkDisk unblock.Call[datadir.DiskCheck]
+	disk      datadir.DiskCheck
+
+	connect unblock.Call[model.Sign[bool]]
+	accepts model.Sign[bool]
+}
+
+// Sample implements [agent.VitalsSampler]. It never waits long for a disk.
+func (r *Sampler) Sample(ctx context.Context, v *model.View) vitals.Sample {
+	var s vitals.Sample
+	if !v.Unit.Value.Down() {
+		s, _ = r.Client.Sample(ctx, etcd.Ports{Client: v.MemberURL(), Metrics: r.Unit.Ports.Metrics}) // after an error, these signs are unknown
+	}
+	ctx = context.WithoutCancel(ctx) // a check can outlast this sample
+	pid, serves := v.Unit.Value.MainPID, v.LocalHealth.Known() && v.LocalHealth.Value.Serves
+	r.addDisk(ctx, &s, pid, serves)
+	exits := r.Unit.Exits()
+	r.process.add(&s, pid, serves, exits.State.MemoryLimit)
+	r.addAccepts(ctx, &s, v)
+	r.ports.add(ctx, &s, v)
+	r.exits.add(ctx, &s, r.Unit.Config.Unit, exits)
+	return s
+}
+
+func (r *Sampler) addDisk(ctx context.Context, s *vitals.Sample, pid int, serves bool) {
+	if !serves || pid != r.dirsOf || r.dirs.Data == "" {
+		r.dirsOf = pid
+		r.findDirs.Start(func() reserve.Guard {
+			ctx, cancel := context.WithTimeout(ctx, etcdunit.SystemdTimeout)
+			defer cancel()
+			dirs, _ := r.Unit.Dirs().Find(ctx) // without a result, the last directories stay
+			return r.Unit.Dirs().GuardFor(ctx, dirs)
+		})
+	}
+	if dirs, _ := r.findDirs.Result(checkWait); dirs.Data != "" {
+		r.dirs = dirs
+	}
+	take := func(wait time.Duration) {
+		if check, ok := r.checkDisk.Result(wait); ok {
+			r.disk, s.OwnSync = check, check.Sync
+		}
+	}
+	take(0)
+	s.HungFor = r.checkDisk.RunsFor()
+	well := serves && !r.disk.Write.Fails() && r.disk.Sync.Value <= model.SlowSync
+	if dirs := r.dirs; dirs.Data != "" && (!well || r.checkDisk.Due(diskEvery)) {
+		r.checkDisk.Start(func() datadir.DiskCheck { return checkDisks(dirs) })
+		take(checkWait)
+	}
+	s.Disk = r.disk.DiskSigns
+}
+
+// checkDisks measures the file systems of etcd's directories. It does not return on a disk that hangs.
+func checkDisks(g reserve.Guard) datadir.DiskCheck {
+	c := datadir.CheckDisks(datadir.Dirs{Data: g.Data, WAL: g.WAL})
+	c.BelowReserve = g.Below()
+	return c
+}
+
+// addAccepts checks a new connection only if etcd is ready, and shows in another way that it runs.
+func (r *Sampler) addAccepts(ctx context.Context, s *vitals.Sample, v *model.View) {
+	result, ended := r.connect.Result(0)
+	if responds := s.Etcd.Known || v.LocalHealth.Known(); !responds || v.Unit.Value.Active != "active" {
+		r.accepts = model.Sign[bool]{}
+		return
+	}
+	if ended {
+		r.accepts = result
+	}
+	suspect := r.accepts == model.Measured(false) || s.Files.Known && s.Files.Value.NearLimit()
+	if url := v.MemberURL(); suspect || r.connect.Due(connectEvery) {
+		r.connect.Start(func() model.Sign[bool] {
+			ctx, cancel := context.WithTimeout(ctx, connectWithin)
+			defer cancel()
+			return r.Client.Accepts(ctx, url)
+		})
+	}
+	s.Accepts = r.accepts
+}
