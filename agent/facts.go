@@ -87,7 +87,7 @@ func (s *factStore) copyView() model.View {
 // keeps its old value and time, and gets the error.
 func renew[T any](old model.Fact[T], value T, began time.Time, err error) model.Fact[T] {
 	if err != nil {
-		old.Err, old.TimedOut = err.Error(), isTimeout(err)
+		old.Err, old.TimedOut, old.Damaged = err.Error(), isTimeout(err), errors.Is(err, model.ErrDamaged)
 		return old
 	}
 	return model.Observed(value, began)

@@ -45,12 +45,17 @@ func (s UnitState) Cause() string {
 	}
 	switch {
 	case status == statusNoUser || status == statusNoGroup:
-		return "the unit's user or group does not exist; if you have installed sysusers-etcd.conf, run systemd-sysusers"
+		return lacksUser
 	case status == 0 && s.Result != "success": // a command other than ExecStart= has failed
 		return "result " + s.Result
 	}
 	return fmt.Sprintf("exit status %d", status)
 }
+
+// LacksUser reports whether the last run has failed because the unit's user or group does not exist.
+func (s UnitState) LacksUser() bool { return s.Cause() == lacksUser }
+
+const lacksUser = "the unit's user or group does not exist; if you have installed sysusers-etcd.conf, run systemd-sysusers"
 
 // conditionStatus returns the highest exit status of the commands in the property ExecCondition.
 // The status is the last field of each command.

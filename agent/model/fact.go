@@ -1,6 +1,7 @@
 package model
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -66,7 +67,12 @@ type Fact[T any] struct {
 	Err string
 	// TimedOut reports whether that observation has failed because no response came in time.
 	TimedOut bool
+	// Damaged reports whether it has failed with [ErrDamaged].
+	Damaged bool
 }
+
+// ErrDamaged matches the error for a file that could be read, but has invalid content.
+var ErrDamaged = errors.New("damaged")
 
 // Known reports whether the newest observation succeeded.
 func (f Fact[T]) Known() bool { return !f.At.IsZero() && f.Err == "" }

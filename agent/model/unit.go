@@ -11,6 +11,8 @@ type Unit struct {
 	Job bool
 	// Failure is the cause of the last failure while the unit keeps failing, and otherwise empty.
 	Failure string
+	// LacksUser reports whether that cause is a missing user or group of the unit.
+	LacksUser bool
 	// NewConfig is set while the unit keeps failing, and quorumd.yaml has valid settings for etcd that the agent has not read.
 	NewConfig bool
 	Download  Download

@@ -263,10 +263,12 @@ func TestPastEventsOnlyWarn(t *testing.T) {
 
 // TestDamageNeedsEvidence checks that only an error about the content of etcd's files leads to quorumd rejoin.
 func TestDamageNeedsEvidence(t *testing.T) {
-	for err, isDamage := range map[string]bool{"read the log: crc mismatch": true, "find etcd's data directory: context deadline exceeded": false, "": false} {
+	for err, isDamage := range map[string]bool{"read the log: crc mismatch": true, "find etcd's data directory: context deadline exceeded": false, "": false,
+		"two directories have the data of different members": false} {
 		for _, failure := range []string{"", "exit status 1"} {
 			s := &scene{newVerifying(steady())}
 			s.view.Unit.Value, s.view.Data.Err = model.Unit{Load: "loaded", Active: "failed", Failure: failure}, err
+			s.view.Data.Damaged = isDamage
 			changeHealth(&s.view, func(h *model.Health) { h.Serves = false }, 1)
 			if got := s.after(time.Minute).Summary; strings.Contains(got.Do+got.Command, "rejoin") != isDamage {
 				t.Errorf("with the error %q and the failure %q, the advice is %q: %s", err, failure, got.Do, got.Command)

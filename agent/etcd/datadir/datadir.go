@@ -63,5 +63,13 @@ func inspectSegment(path string) (model.MemberID, model.ClusterID, error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	return parseHead(head)
+	member, cluster, err := parseHead(head)
+	if err != nil {
+		return 0, 0, contentError{err}
+	}
+	return member, cluster, nil
 }
+
+type contentError struct{ error }
+
+func (e contentError) Unwrap() []error { return []error{e.error, model.ErrDamaged} }

@@ -3,6 +3,7 @@ package datadir_test
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -349,5 +350,21 @@ func checkInside(t *testing.T, dir string) {
 	archiveNothing(t, dir)
 	if d := inspect(t, datadir.Dirs{Data: dir}); !d.Empty {
 		t.Errorf("Inspect returned %+v after Archive, want Empty", d)
+	}
+}
+
+// TestOnlyContentIsDamage checks that an error of the file system never counts as damage, which would lead to quorumd rejoin.
+func TestOnlyContentIsDamage(t *testing.T) {
+	for isDamage, create := range map[bool]func(path string) error{
+		true:  func(path string) error { return os.WriteFile(path, []byte("no log of etcd"), 0o600) },
+		false: func(path string) error { return os.Symlink("missing", path) },
+	} {
+		dirs := Dirs{Data: t.TempDir()}
+		if err := errors.Join(os.MkdirAll(dirs.LogDir(), 0o700), create(filepath.Join(dirs.LogDir(), "0-0.wal"))); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Inspect(dirs); err == nil || errors.Is(err, model.ErrDamaged) != isDamage {
+			t.Errorf("got the error %v, want one that is damage: %t", err, isDamage)
+		}
 	}
 }

@@ -75,7 +75,7 @@ func (a *Adviser) dataFault(s model.Summary) model.Fault {
 	case s.Healthy == 0 && withholdsData(a.Pass) && a.Lasts("the data is withheld", AMoment):
 		return recovers(blocks(problem.DataWithheld))
 	case UnitFault(a.Pass).Urgency != model.NoFault: // its log says more than the next cases
-	case filesUnreadable(a.Pass) && !readsDamage(a.Pass):
+	case filesUnreadable(a.Pass) && !a.View.Data.Damaged:
 		if a.Lasts("the data cannot be read", AMoment) { // a busy systemd responds late
 			return blocks(problem.DataUnreadable, say.Error(a.View.Data.Err))
 		}
@@ -231,7 +231,7 @@ func whyUnitFails(p *know.Pass) (_ *problem.Problem, why say.Text) {
 	exit := p.View.Vitals.Value.Exits.Last
 	exit.Status = p.View.Unit.Value.Failure
 	why = ExitText(exit)
-	switch mayBeDamaged := exit.Cause == model.ExitDamagedFiles || readsDamage(p); {
+	switch mayBeDamaged := exit.Cause == model.ExitDamagedFiles || p.View.Data.Damaged; {
 	case mayBeDamaged && hasSpareVoter(p):
 		return problem.FailsWithDamage, why
 	case mayBeDamaged && !p.HasList && !p.HasNoData():
@@ -240,7 +240,7 @@ func whyUnitFails(p *know.Pass) (_ *problem.Problem, why say.Text) {
 		return problem.FailsWithoutSpace, problem.And.With(why, say.Detail(p.View.Data.Value.LowSpace))
 	case exit.Cause == model.ExitUnknown && p.View.PeerProxy != "":
 		return problem.FailsWithProxy, problem.And.With(why, problem.Proxy.With(say.Name(p.View.PeerProxy)))
-	case exit.Cause == model.ExitUnknown && strings.HasPrefix(exit.Status, "exit status"):
+	case exit.Cause == model.ExitUnknown && !p.View.Unit.Value.LacksUser:
 		return problem.FailsUnexplained, why
 	}
 	return problem.UnitKeepsFailing, why
