@@ -135,8 +135,9 @@ func (c issuedCertificates) Certificates() []model.Certificate {
 		if f.File == ca {
 			all[i].Issues, all[i].OldCA, all[i].StoredCA = true, c.oldCA(), c.storedCA()
 		}
-		if c.inFile && certs.IsOtherCA(f.Rejected) {
-			all[i].Rejected, all[i].OtherCA = f.Rejected+", so it was replaced, or that node has another CA than this node has in "+c.files.CA, true
+		if c.inFile && f.UnknownCA {
+			why := ", so it was replaced, or that node has another CA than this node has in " + c.files.CA
+			all[i].Rejected, all[i].Flaw, all[i].OtherCA = f.Rejected+why, f.Flaw+why, true
 		}
 	}
 	return overdueFiles(append(all, gatewayFile(c.files, problem)...), c.files, problem, time.Now())

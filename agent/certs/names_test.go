@@ -14,9 +14,9 @@ func TestRejectedOrder(t *testing.T) {
 	var s Set
 	s.SetOwnURLs("10.0.0.2", nil)
 	for _, host := range []string{"10.0.0.3", "10.0.0.2", "10.0.0.1"} {
-		s.rejected.set(host, host)
+		s.rejected.set(host, Rejection{Host: host, Flaw: "fails"})
 	}
-	if got, want := strings.Join(s.Rejected(), " "), "10.0.0.2 10.0.0.1 10.0.0.3"; got != want {
+	if got, want := strings.Join(s.Rejected(), "; "), "the certificate of 10.0.0.2 fails; the certificate of 10.0.0.1 fails; the certificate of 10.0.0.3 fails"; got != want {
 		t.Errorf("got the rejections %s, want %s", got, want)
 	}
 }

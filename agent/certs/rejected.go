@@ -27,15 +27,25 @@ type rejections struct {
 }
 
 type rejection struct {
-	why string
-	at  time.Time
+	Rejection
+	at time.Time
 }
 
-// set records why the certificate of a host was rejected, or "" if it was accepted.
-func (r *rejections) set(host, why string) {
+// Rejection is why the certificate of a server was rejected.
+type Rejection struct {
+	// Flaw completes "the certificate of Host". Hint can follow it.
+	Host, Flaw, Hint string
+	// Early means that the certificate is not valid yet, and UnknownCA that no accepted CA has issued it.
+	Early, UnknownCA bool
+}
+
+func (r Rejection) String() string { return "the certificate of " + r.Host + " " + r.Flaw + r.Hint }
+
+// set records why the certificate of a host was rejected. Without a flaw, it was accepted.
+func (r *rejections) set(host string, why Rejection) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if why == "" {
+	if why.Flaw == "" {
 		delete(r.byHost, host)
 		return
 	}
@@ -51,10 +61,18 @@ func (r *rejections) clear() {
 	clear(r.byHost)
 }
 
-// Rejected describes each certificate of a server that the Set has rejected recently, sorted by
+// Rejected returns the results of [Set.Rejections] as texts.
+func (s *Set) Rejected() (out []string) {
+	for _, r := range s.Rejections() {
+		out = append(out, r.String())
+	}
+	return out
+}
+
+// Rejections describes each certificate of a server that the Set has rejected recently, sorted by
 // host. This node's address is first, because the names of the other members can be unknown only for
 // that reason. A nil Set has rejected none.
-func (s *Set) Rejected() (out []string) {
+func (s *Set) Rejections() (out []Rejection) {
 	if s == nil {
 		return nil
 	}
@@ -66,7 +84,7 @@ func (s *Set) Rejected() (out []string) {
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.byHost, func(_ string, one rejection) bool { return time.Since(one.at) > rejectionKept })
 	for _, host := range slices.Sorted(maps.Keys(r.byHost)) {
-		if why := r.byHost[host].why; host == self {
+		if why := r.byHost[host].Rejection; host == self {
 			out = slices.Insert(out, 0, why)
 		} else {
 			out = append(out, why)

@@ -114,30 +114,31 @@ func (s *Set) verify(cs tls.ConnectionState, host string) error {
 	}
 	_, err = leaf.Verify(opts)
 	if err == nil {
-		s.rejected.set(host, "")
+		s.rejected.set(host, Rejection{})
 		return nil
 	}
-	why := "the certificate of " + host + " " + s.rejection(leaf, err)
+	why := s.rejection(host, leaf, err)
 	s.rejected.set(host, why)
 	return fmt.Errorf("%s: %w", why, err)
 }
 
 // rejection describes why the verification of a server's certificate has failed with err.
-func (s *Set) rejection(leaf *x509.Certificate, err error) string {
+func (s *Set) rejection(host string, leaf *x509.Certificate, err error) Rejection {
+	r := Rejection{Host: host, Flaw: "is not valid"}
 	var invalid x509.CertificateInvalidError
 	switch {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && time.Now().Before(invalid.Cert.NotBefore):
-		return "is not valid before " + date(invalid.Cert.NotBefore) + "; a clock is wrong, there or here"
+		r.Flaw, r.Hint, r.Early = "is not valid before "+date(invalid.Cert.NotBefore), "; a clock is wrong, there or here", true
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert == leaf:
-		return invalidReason(leaf.NotBefore, leaf.NotAfter, time.Now()) + "; renew it there"
+		r.Flaw, r.Hint = invalidReason(leaf.NotBefore, leaf.NotAfter, time.Now()), "; renew it there"
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return notFromCA + s.files.CA
+		r.Flaw, r.UnknownCA = notFromCA+s.files.CA, true
 	case errors.As(err, new(x509.HostnameError)):
-		return validFor(leaf) + ", but not for this host"
+		r.Flaw = validFor(leaf) + ", but not for this host"
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-		return "is not valid for servers"
+		r.Flaw = "is not valid for servers"
 	}
-	return "is not valid"
+	return r
 }
 
 // invalidReason returns why a certificate is not valid now, or "" if it is valid.

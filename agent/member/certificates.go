@@ -49,8 +49,8 @@ func (c CertSets) Certificates() []model.Certificate {
 			}
 		}
 	}
-	for _, why := range c.rejected() {
-		out = append(out, model.Certificate{Rejected: why})
+	for _, r := range c.rejected() {
+		out = append(out, model.Certificate{Rejected: r.String(), Host: r.Host, Flaw: r.Flaw, Early: r.Early, UnknownCA: r.UnknownCA})
 	}
 	return out
 }
@@ -78,8 +78,8 @@ func (c CertSets) LearnNames(u *etcdunit.Unit, address string) {
 }
 
 // rejected describes the certificates of servers that this node has rejected recently.
-func (c CertSets) rejected() []string {
-	return slices.Concat(c.Client.Rejected(), c.Peer.Rejected())
+func (c CertSets) rejected() []certs.Rejection {
+	return slices.Concat(c.Client.Rejections(), c.Peer.Rejections())
 }
 
 // memberCertificates adds the checks that only a node with etcd needs to the state of the files.

@@ -179,6 +179,10 @@ type Certificate struct {
 	// that lacks only the node's address, which an adopted member does not need.
 	Rejected     string
 	OnlyIfJoined bool
+	// Host has presented the rejected certificate, and Flaw is the part of Rejected that describes it. Early means that
+	// it is not valid yet, and UnknownCA that no accepted CA has issued it.
+	Host, Flaw       string
+	Early, UnknownCA bool
 	// OtherCA reports whether the rejected certificate shows that the nodes have different files in
 	// certificates.ca.
 	OtherCA bool

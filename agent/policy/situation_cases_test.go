@@ -60,7 +60,7 @@ var situationCases = map[string]struct {
 		s.thirdIs(know.Unresponsive)
 	}},
 	"CertificateNotYetValid": {`^at-risk.*the certificate of i-3 is not valid yet, so the clock`, `correct the wrong clock`, func(s *scene) {
-		s.rejectsThird("is not valid before 2026-11-22 15:00 UTC; a clock is wrong, there or here")
+		s.rejectsThird("is not valid before 2026-11-22 15:00 UTC", true)
 	}},
 	"UserMissing": {`authentication is on, but the agent's user does not exist`, `'etcdctl user add quorumd --no-password' and 'etcdctl user grant-role quorumd root'`, func(s *scene) {
 		s.stuck(know.Inconclusive, know.Inconclusive, know.Inconclusive)
@@ -68,7 +68,7 @@ var situationCases = map[string]struct {
 		s.lasts(time.Minute)
 	}},
 	"CertificateOfPeer": {`^at-risk.*: the certificate of i-3 expired on 2026-11-22 11:00 UTC$`, `run on i-3: quorumd doctor`, func(s *scene) {
-		s.rejectsThird("expired on 2026-11-22 11:00 UTC; renew it there")
+		s.rejectsThird("expired on 2026-11-22 11:00 UTC", false)
 		s.lasts(2 * time.Minute)
 		failProbe(&s.view, 3)
 	}},

@@ -65,7 +65,7 @@ func TestTroubleWithOwnCertificate(t *testing.T) {
 	behind := func(v *model.Vitals) { v.Lag = model.Measured(model.Lag{Entries: 20, Time: time.Minute}) }
 	for want, file := range map[string]model.Certificate{
 		"the certificate peer.pem expired":             {File: "peer.pem", NotAfter: t0.Add(-time.Hour)},
-		"the certificate of 10.0.0.1 is not from a CA": {Rejected: "the certificate of 10.0.0.1 is not from a CA in ca.pem"},
+		"the certificate of 10.0.0.1 is not from a CA": {Rejected: "the certificate of 10.0.0.1 is not from a CA in ca.pem", Host: "10.0.0.1", Flaw: "is not from a CA in ca.pem"},
 	} {
 		for _, after := range []time.Duration{time.Second, time.Minute} {
 			own := &scene{newVerifying(steady())}

@@ -45,10 +45,10 @@ func (s *scene) thirdHolds(why model.LockReason) {
 	s.view.Lock.Value.Holders = []model.Holder{{Instance: "i-3", Reason: why, Phase: model.InProgress, Since: s.view.Now}}
 }
 
-func (s *scene) rejectsThird(why string) {
+func (s *scene) rejectsThird(flaw string, early bool) {
 	failProbe(&s.view, 3)
 	s.view.Peers["i-3"] = model.Fact[model.Peer]{Value: model.Peer{AuthFailed: true}, Err: "tls"}
-	s.view.Certificates = model.Observed([]model.Certificate{{Rejected: "the certificate of 3 " + why}}, t0)
+	s.view.Certificates = model.Observed([]model.Certificate{{Rejected: "the certificate of 3 " + flaw, Host: "3", Flaw: flaw, Early: early}}, t0)
 }
 
 // clocks sets how far the clocks of the other two nodes are ahead.

@@ -2,7 +2,6 @@ package advice
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
@@ -10,9 +9,8 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// RejectedCertificate describes the first certificate that prevents connections, or returns "". The
-// result own reports whether it is a file of this node that lacks the node's address.
-func RejectedCertificate(p *know.Pass) (why string, own bool) {
+// RejectedCertificate returns the first certificate that prevents connections, or zero.
+func RejectedCertificate(p *know.Pass) (first model.Certificate) {
 	rec := p.Record()
 	isNew := p.DirIsEmpty() && !p.EtcdRuns()
 	// An adopted member keeps the host names in its URLs, so it needs no certificate for its address.
@@ -21,35 +19,35 @@ func RejectedCertificate(p *know.Pass) (why string, own bool) {
 	for _, c := range p.View.Certificates.Value {
 		switch {
 		case c.OnlyIfJoined && joins && !serves:
-			return c.Rejected, true
-		case !c.OnlyIfJoined && why == "":
-			why = c.Rejected
+			return c
+		case !c.OnlyIfJoined && first.Rejected == "" && c.Rejected != "":
+			first = c
 		}
 	}
-	return why, false
+	return first
 }
 
 // certificateFault returns the fault of certificates that keep this node out of the cluster, or hide the
 // cluster's state from it. Otherwise it returns zero.
 func (a *Adviser) certificateFault(s model.Summary) model.Fault {
 	p := a.Pass
-	why, own := RejectedCertificate(p)
+	rejected := RejectedCertificate(p)
 	blind := s.State == model.ClusterUnknown || s.Healthy == 0 && s.Reason == model.VotersUnhealthy
 	otherCA := slices.IndexFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return c.OtherCA })
 	expiredCA := slices.IndexFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return c.Issues && c.Problem == "" && isUnusable(p, c) })
 	switch {
 	case expiredCA >= 0: // open connections can hide it, but no new one works
 		return fault(p, model.BlocksMember, problem.CAExpired, say.Time(p.View.Certificates.Value[expiredCA].NotAfter))
-	case own:
-		return fault(p, model.BlocksMember, problem.LacksAddress, say.Detail(why))
+	case rejected.OnlyIfJoined:
+		return fault(p, model.BlocksMember, problem.LacksAddress, say.Detail(rejected.Rejected))
 	case otherCA >= 0 && (blind || p.Record().Member == 0):
 		return fault(p, model.BlocksMember, problem.OtherCA, say.Detail(p.View.Certificates.Value[otherCA].Rejected))
 	case a.JoinNeedsOperator():
 		return model.Fault{}
 	case !blind:
 		return OwnCertificateFault(p)
-	case why != "":
-		return rejectedFault(p, why)
+	case rejected.Rejected != "":
+		return rejectedFault(p, rejected)
 	}
 	if i := slices.IndexFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return isUnusable(p, c) }); i >= 0 {
 		return unusableFile(p, p.View.Certificates.Value[i])
@@ -69,16 +67,14 @@ func OwnCertificateFault(p *know.Pass) model.Fault {
 	file := slices.IndexFunc(all, func(c model.Certificate) bool {
 		return isUnusable(p, c) && (c.Problem != "" || !c.NotAfter.IsZero())
 	})
-	rejected := slices.IndexFunc(all, func(c model.Certificate) bool {
-		return !c.OnlyIfJoined && strings.HasPrefix(c.Rejected, "the certificate of "+p.View.Self.Address+" ")
-	})
+	rejected := slices.IndexFunc(all, func(c model.Certificate) bool { return c.Host != "" && c.Host == p.View.Self.Address })
 	switch {
 	case max(file, rejected) < 0 || !lacksConnections(p):
 		return model.Fault{}
 	case file >= 0:
 		return unusableFile(p, all[file])
 	}
-	return rejectedFault(p, all[rejected].Rejected)
+	return rejectedFault(p, all[rejected])
 }
 
 // lacksConnections reports whether this node's member runs, but does not serve, or does not reach another voter.
@@ -90,11 +86,11 @@ func lacksConnections(p *know.Pass) bool {
 	return !serves || slices.ContainsFunc(p.Cuts(), func(l model.Link) bool { return l.A == p.Own || l.B == p.Own })
 }
 
-func rejectedFault(p *know.Pass, why string) model.Fault {
-	if strings.Contains(why, " is not valid before ") {
-		return fault(p, model.BlocksMember, problem.TooEarly, say.Detail(why))
+func rejectedFault(p *know.Pass, c model.Certificate) model.Fault {
+	if c.Early {
+		return fault(p, model.BlocksMember, problem.TooEarly, say.Detail(c.Rejected))
 	}
-	return fault(p, model.BlocksMember, problem.Rejected, say.Detail(why))
+	return fault(p, model.BlocksMember, problem.Rejected, say.Detail(c.Rejected))
 }
 
 // isUnusable reports whether a file has expired, or has never had valid content.

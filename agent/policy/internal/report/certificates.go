@@ -14,7 +14,7 @@ import (
 
 // certificateWarnings warns about certificates that cannot be used or renewed, or that expire soon.
 func certificateWarnings(p *know.Pass, w *know.Warnings) {
-	if why, _ := advice.RejectedCertificate(p); why != "" {
+	if why := advice.RejectedCertificate(p).Rejected; why != "" {
 		w.Add(problem.CertificateRejected, say.Detail(why))
 	}
 	for _, c := range p.View.Certificates.Value {

@@ -3,7 +3,6 @@ package trouble
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
@@ -62,12 +61,10 @@ func untilClockIsSet(s *survey, n *node) time.Duration {
 	return time.Minute
 }
 
-func isEarly(rejection string) bool { return strings.HasPrefix(rejection, "is not valid before") }
-
 // earlyCertificate needs no report, because the agents cannot read each other then.
 func earlyCertificate(s *survey, n *node) finding {
 	switch {
-	case !isEarly(rejection(s, n)):
+	case !rejection(s, n).Early:
 		return finding{}
 	case s.others(n, reports) < 2:
 		return found(problem.EitherClockWrong, say.Node(s.View.Self.Instance))

@@ -3,7 +3,6 @@ package trouble
 import (
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
@@ -75,18 +74,14 @@ func losesLargePackets(s *survey, n *node) finding {
 
 // rejectedPeer needs another agent that this node accepts. Otherwise the fault can be in this node's own files.
 func rejectedPeer(s *survey, n *node) finding {
-	why := rejection(s, n)
-	if why == "" || isEarly(why) || s.others(n, reports) < 2 {
-		return finding{}
-	}
-	why, _, _ = strings.Cut(why, "; ")
-	return found(problem.CertificateOfPeer, say.Detail(why))
+	c := rejection(s, n)
+	return found(problem.CertificateOfPeer, say.Detail(c.Flaw)).If(c.Flaw != "" && !c.Early && s.others(n, reports) >= 2)
 }
 
-// rejection returns why this node rejects the certificate of another voter's agent, or "".
-func rejection(s *survey, n *node) string {
+// rejection returns the certificate of another voter's agent if this node rejects it, and otherwise zero.
+func rejection(s *survey, n *node) (none model.Certificate) {
 	if f := s.View.Peers[n.id]; f.Err == "" || !f.Value.AuthFailed {
-		return ""
+		return none
 	}
 	for _, v := range s.KnownVoters() {
 		peer, err := url.Parse(v.PeerURL)
@@ -94,10 +89,10 @@ func rejection(s *survey, n *node) string {
 			continue
 		}
 		for _, c := range s.View.Certificates.Value {
-			if why, ok := strings.CutPrefix(c.Rejected, "the certificate of "+peer.Hostname()+" "); ok {
-				return why
+			if c.Flaw != "" && c.Host == peer.Hostname() {
+				return c
 			}
 		}
 	}
-	return ""
+	return none
 }
