@@ -66,7 +66,13 @@ func (a *Agent) logChanges(p *Pass, concerns []model.Concern) (changed bool) {
 	}
 	for _, c := range model.Concerns() {
 		if ver := p.Decision.Verdicts[c]; a.decisions.shouldLog(string(c), string(ver.Reason), p.At) && !isIdle(ver.Reason) {
-			a.log.Info("decision", "concern", c, "reason", ver.Reason, "detail", ver.Detail)
+			log := a.log
+			for _, h := range p.View.Lock.Value.Holders {
+				if c == model.ConcernReboot && h.Instance == p.View.Self.Instance && h.Client != "" {
+					log = log.With("client", h.Client)
+				}
+			}
+			log.Info("decision", "concern", c, "reason", ver.Reason, "detail", ver.Detail)
 		}
 	}
 	return changed

@@ -2,7 +2,6 @@ package peer
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
 )
@@ -17,15 +16,11 @@ func (s *Status) ForPage() *Status {
 	out := *s
 	out.Machine = ""
 	d := &out.Decision
-	d.Concerns, d.Outcomes = slices.Clone(d.Concerns), slices.Clone(d.Outcomes)
+	d.Concerns = slices.Clone(d.Concerns)
 	for i, v := range d.Concerns {
-		d.Concerns[i].Detail = withoutClient(v.Detail)
 		if topic, reason := s.Label(model.Concern(v.Concern)); topic != v.Concern || reason != s.Reason(v.Concern) {
 			d.Concerns[i].Label = topic + ": " + reason
 		}
-	}
-	for i, o := range d.Outcomes {
-		d.Outcomes[i].Detail, d.Outcomes[i].Error = withoutClient(o.Detail), withoutClient(o.Error)
 	}
 	if s.Lock != nil {
 		lock := *s.Lock
@@ -36,13 +31,4 @@ func (s *Status) ForPage() *Status {
 		out.Lock = &lock
 	}
 	return &out
-}
-
-// withoutClient cuts a text before the id of a client. The texts name a client as "client ID", and
-// an id can contain spaces.
-func withoutClient(text string) string {
-	if before, _, found := strings.Cut(text, "client "); found {
-		return before + "client ..."
-	}
-	return text
 }

@@ -89,7 +89,7 @@ func keepForReboot(p *know.Pass, h model.Holder) (model.Verdict, bool) {
 	switch {
 	case h.Phase != model.InProgress:
 	case h.Client != "":
-		return model.Verdict{Reason: model.AcquiringLock, Detail: "the lock returns to client " + h.Client, Action: model.AcquireLock{Claim: disrupt.Claim(p, model.LockForFleetLock, model.InProgress)}}, true
+		return model.Verdict{Reason: model.AcquiringLock, Detail: "the lock returns to the FleetLock client", Action: model.AcquireLock{Claim: disrupt.Claim(p, model.LockForFleetLock, model.InProgress)}}, true
 	case l.Known() && l.Value.ShuttingDown:
 		return model.Verdict{Reason: model.Rebooting}, true
 	case r.Done() && p.Now.Before(r.Succeeded.Add(know.RebootWithin)):

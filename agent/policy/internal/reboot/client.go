@@ -43,7 +43,7 @@ func trackClientLock(p *know.Pass) {
 // the client requests the lock again and is refused, it must no longer reboot. The agent then
 // releases the slot as soon as logind reports that no reboot is in progress.
 func clientLock(p *know.Pass, h model.Holder) model.Verdict {
-	held := model.Verdict{Reason: model.LockHeldByClient, Detail: "client " + h.Client + " can reboot this machine at any moment"}
+	held := model.Verdict{Reason: model.LockHeldByClient, Detail: "a FleetLock client can reboot this machine at any moment"}
 	if p.State.RequestedAt.IsZero() {
 		return held
 	}
@@ -56,7 +56,7 @@ func clientLock(p *know.Pass, h model.Holder) model.Verdict {
 		p.ReadAgain(model.SourceLogin)
 		return model.Verdict{Reason: model.LogindUnavailable, Detail: l.Err, Tasks: []model.Task{model.PollFast{}}}
 	case l.Value.ShuttingDown:
-		return model.Verdict{Reason: model.Rebooting, Detail: "client " + h.Client + " reboots this machine"}
+		return model.Verdict{Reason: model.Rebooting, Detail: "a FleetLock client reboots this machine"}
 	}
-	return model.Verdict{Reason: model.ReleasingLock, Detail: "client " + h.Client + " requested the lock again and was refused", Action: h.Release()}
+	return model.Verdict{Reason: model.ReleasingLock, Detail: "a FleetLock client requested the lock again and was refused", Action: h.Release()}
 }

@@ -153,7 +153,7 @@ func otherUser(p *know.Pass, a model.PendingClaim) (model.Verdict, bool) {
 		why, detail := heldFor(h)
 		return model.Verdict{Reason: why, Detail: detail}, true
 	case old != nil && !isClaimOf(old, a.Reason, a.Client) && a.Reason != model.LockForOperator:
-		return model.Verdict{Reason: model.LockHeldByClient, Detail: clientName(old.Reason, old.Client) + " waits for the lock at this node"}, true
+		return model.Verdict{Reason: model.LockHeldByClient, Detail: clientName(old.Reason) + " waits for the lock at this node"}, true
 	}
 	return model.Verdict{}, false
 }
@@ -177,7 +177,7 @@ func heldFor(h model.Holder) (model.Reason, string) {
 	case model.LockForOperator:
 		return model.LockHeldByOperator, "an operator holds the lock at this node: " + h.Why
 	}
-	return model.LockHeldByClient, "client " + h.Client + " of this node holds the lock"
+	return model.LockHeldByClient, "a FleetLock client of this node holds the lock"
 }
 
 // disruptForClient returns the disruption for which a client or an operator needs the lock. The
@@ -206,7 +206,7 @@ func disruptForClient(p *know.Pass, a model.PendingClaim, r model.Request) disru
 		}
 		if a.Scripts && !disrupt.PreRebootScriptsRan(p, h) {
 			ver := runPreReboot(p, h)
-			ver.Detail = "for " + clientName(a.Reason, a.Client)
+			ver.Detail = "for " + clientName(a.Reason)
 			return ver, true
 		}
 		return disrupt.NoOtherLeader(p)
@@ -223,7 +223,7 @@ func disruptForClient(p *know.Pass, a model.PendingClaim, r model.Request) disru
 		}
 		t := disrupt.Claim(p, a.Reason, model.InProgress)
 		t.Why = a.Why
-		return model.Verdict{Reason: model.AcquiringLock, Detail: clientName(a.Reason, a.Client), Action: model.AcquireLock{Claim: t, Answers: r.ID}}
+		return model.Verdict{Reason: model.AcquiringLock, Detail: clientName(a.Reason), Action: model.AcquireLock{Claim: t, Answers: r.ID}}
 	}
 	return d
 }
@@ -247,7 +247,7 @@ func SteadyState(p *know.Pass, r model.Request) model.Verdict {
 		// cancels the termination, the slot must not return to the client.
 		t := disrupt.Claim(p, model.LockForLeave, h.Phase)
 		t.Client = ""
-		return model.Verdict{Reason: model.AcquiringLock, Detail: "client " + r.Client + " released the lock; this node keeps it while leaving",
+		return model.Verdict{Reason: model.AcquiringLock, Detail: "the FleetLock client has released the lock; this node keeps it while leaving",
 			Action: model.AcquireLock{Claim: t, Answers: r.ID}}
 	case !held || h.Reason != model.LockForFleetLock || h.Client != r.Client:
 		return know.Accept(r, "this node does not hold the lock for this client")
@@ -261,7 +261,7 @@ func clientReleases(p *know.Pass, r model.Request, h model.Holder) model.Verdict
 	if h.Phase == model.Reserved {
 		rel := h.Release()
 		rel.Answers = r.ID
-		return model.Verdict{Reason: model.ReleasingLock, Detail: clientName(h.Reason, h.Client), Action: rel}
+		return model.Verdict{Reason: model.ReleasingLock, Detail: clientName(h.Reason), Action: rel}
 	}
 	ver, waits := model.Verdict{}, false
 	if h.Boot != p.View.Self.Boot {

@@ -67,7 +67,7 @@ func keepReserved(p *know.Pass, h model.Holder) model.Verdict {
 	run := disrupt.ScriptsBegun(p, h)
 	d := disruptForClient(p, model.PendingClaim{Reason: h.Reason, Client: h.Client, Scripts: p.State.ScriptsFor == h.Revision}, model.Request{})
 	d.Prepare = func(h model.Holder) (model.Verdict, bool) {
-		ver := model.Verdict{Reason: model.LockReserved, Detail: "for " + clientName(h.Reason, h.Client), Recheck: until, Tasks: run}
+		ver := model.Verdict{Reason: model.LockReserved, Detail: "for " + clientName(h.Reason), Recheck: until, Tasks: run}
 		if len(run) > 0 {
 			ver.Reason, ver.Action = model.PreRebootScripts, runPreReboot(p, h).Action
 		}
@@ -76,10 +76,11 @@ func keepReserved(p *know.Pass, h model.Holder) model.Verdict {
 	return disrupt.Step(p, d)
 }
 
-// clientName describes the client or operator for which a slot is held.
-func clientName(r model.LockReason, client string) string {
+// clientName describes the client or operator for which a slot is held. No detail has a client's id, because
+// the page shows the details, and the id is enough to release the lock. quorumd lock status has it.
+func clientName(r model.LockReason) string {
 	if r == model.LockForFleetLock {
-		return "FleetLock client " + client
+		return "a FleetLock client"
 	}
 	return "an operator"
 }
@@ -229,7 +230,7 @@ func finishReboot(p *know.Pass, h model.Holder) model.Verdict {
 		return ver
 	}
 	if until := p.State.HealthySince.Add(waits.SteadyWithin); h.Reason == model.LockForFleetLock && p.Now.Before(until) {
-		return model.Verdict{Reason: model.AwaitSteadyState, Detail: "client " + h.Client, Recheck: until}
+		return model.Verdict{Reason: model.AwaitSteadyState, Recheck: until}
 	}
 	if disrupt.RefusedRelease(p) != 0 { // the alarm can last for hours, and each attempt needs new observations
 		return model.Verdict{Reason: model.CorruptAlarm, Detail: "etcd refuses the release of the lock until the alarm has ended"}
