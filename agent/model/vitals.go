@@ -189,7 +189,7 @@ type NetworkSigns struct {
 	// cause is a wrong MTU.
 	LosesLarge []InstanceID
 	// ClosedPeerPorts and ClosedClientPorts are the voters whose port accepts no TCP connection from this node,
-	// although their agents report that etcd listens, sorted.
+	// although their etcd listens, sorted.
 	ClosedPeerPorts, ClosedClientPorts []InstanceID
 }
 

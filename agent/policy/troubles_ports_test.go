@@ -26,21 +26,25 @@ func (s *scene) closesThird() {
 
 // TestTroubleAtPeerPort checks which node the failed connections point to. An empty cause means no blocked port.
 func TestTroubleAtPeerPort(t *testing.T) {
-	const closed = " does not accept connections, although its etcd runs and its agent responds"
+	const closed = " does not accept connections, although its etcd runs"
 	for name, c := range map[string]struct {
 		cause   string
 		arrange func(*scene)
 	}{
 		"inbound":         {"the peer port of i-3" + closed, (*scene).closesThird},
 		"both directions": {"the peer port of i-3" + closed, func(s *scene) { s.closesThird(); s.cannotConnect("i-3", "i-1", "i-2") }},
-		"outbound": {"i-3 cannot connect to the peer ports of i-1 and i-2, although etcd runs there and the agents respond",
+		"outbound": {"i-3 cannot connect to the peer ports of i-1 and i-2, although etcd runs there",
 			func(s *scene) { s.cannotConnect("i-3", "i-1", "i-2") }},
-		"one pair": {"the peer port of i-3 does not accept connections from i-2, although its etcd runs and its agent responds",
+		"one pair": {"the peer port of i-3 does not accept connections from i-2, although its etcd runs",
 			func(s *scene) { s.cannotConnect("i-2", "i-3") }},
 		"all nodes": {"the peer port of i-1, i-2 and i-3" + closed, func(s *scene) {
 			s.cannotConnect("i-1", "i-2", "i-3")
 			s.cannotConnect("i-2", "i-1", "i-3")
 			s.cannotConnect("i-3", "i-1", "i-2")
+		}},
+		"also the agent's port": {"the peer port of i-3" + closed + "; the agent of i-3 does not respond", func(s *scene) {
+			s.closesThird()
+			s.view.Peers["i-3"] = model.Fact[model.Peer]{Err: "timed out", TimedOut: true}
 		}},
 		"a stopped etcd": {"", func(s *scene) { s.closesThird(); s.thirdIs(know.Starting) }},
 		"a dead machine": {"", func(s *scene) { s.closesThird(); s.thirdIsDown() }},

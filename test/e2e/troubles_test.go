@@ -38,6 +38,7 @@ func TestTroubles(t *testing.T) {
 		{"corrected setting", staticStep.correctedSetting}, // after the rejoin, because an adopted member gets no settings
 		{"missing user", staticStep.missingUser},
 		{"closed peer port", staticStep.closedPeerPort},
+		{"firewall", staticStep.firewall},
 		{"closed client port", staticStep.closedClientPort},
 		{"slow disk", staticStep.slowDisk},
 		{"full disks", staticStep.fullDisks}, // last, because the members then count as unstable for minutes
@@ -140,6 +141,15 @@ func (s staticStep) closedPeerPort() {
 		s.allSay(`the peer port of etcd2 does not accept connections, although`)
 		s.must(open())
 	}
+}
+
+// firewall leaves only the client port open. The member still serves, on the connections that it opens itself.
+func (s staticStep) firewall() {
+	open, err := s.c.AllowOnly(2379)
+	s.must(err)
+	s.c.run("systemctl restart etcd quorumd")
+	s.allSay(`the peer port of etcd2 does not accept connections.*\ndo: Allow etcd's peer port and the agents' port in each firewall`)
+	s.must(open())
 }
 
 func (s staticStep) closedClientPort() {

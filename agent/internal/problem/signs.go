@@ -98,10 +98,10 @@ var (
 		explained("A member serves on its old connections, but new ones have failed for 20 seconds. etcd is not at its limit of open files.", "Check the firewall of that node, and look for a full table of connections in `journalctl -k`. Then read etcd's log (docs/runbook.md, No new client can connect).")
 
 	PortBlocked = warning("PortBlocked", Lasting, badNetwork, "{text}", none).
-			explained("The agents reach each other, but the peer port or the client port of a running etcd accepts no TCP connection from another node.", "Allow etcd's ports (2379 and 2380) between all nodes. `quorumd doctor` names the closed ones (docs/runbook.md, The network is faulty).")
-	PeerPortBlocked = situation("PeerPortBlocked", "PortBlocked", badNetwork, "the peer port of {node} does not accept connections[ from {node2}][, although its etcd runs and its agent responds]",
-		stepsIn("Allow etcd's peer port between {node} and the other members, in both directions. The next restart or snapshot needs it", "PortBlocked"))
-	PeerPortsUnreached = PeerPortBlocked.or("{node} cannot connect to the peer ports of {nodes}[, although etcd runs there and the agents respond]", PeerPortBlocked.Step)
+			explained("The peer port or the client port of a running etcd accepts no TCP connection from another node.", "Allow etcd's ports and that of the agents (2379, 2380 and 2382) between all nodes. `quorumd doctor` names the closed ones (docs/runbook.md, The network is faulty).")
+	PeerPortBlocked = situation("PeerPortBlocked", "PortBlocked", badNetwork, "the peer port of {node} does not accept connections[ from {node2}][, although its etcd runs]",
+		stepsIn("Allow etcd's peer port and the agents' port in each firewall between {node} and the other members, in both directions. The next restart or snapshot needs them", "PortBlocked"))
+	PeerPortsUnreached = PeerPortBlocked.or("{node} cannot connect to the peer ports of {nodes}[, although etcd runs there]", PeerPortBlocked.Step)
 	ClientPortBlocked  = situation("ClientPortBlocked", "PortBlocked", badNetwork, "etcd on {node} serves, but its client port does not respond to {node2}[, although the agents reach each other]",
 		stepsIn("Allow etcd's client port on {node} in the firewall", "PortBlocked"))
 

@@ -36,7 +36,8 @@ type portChecker struct {
 func (c *portChecker) add(ctx context.Context, s *vitals.Sample, v *model.View) {
 	ports, was := portsToCheck(v), c.failures
 	closed, ended := c.check.Result(0)
-	isDue := c.check.Due(connectEvery)
+	// A closed port can be why a member does not serve. It must be found before the symptom is shown.
+	isDue := c.check.Due(connectEvery) || slices.ContainsFunc(v.Members.Value.Voters(), func(m model.Member) bool { return !serves(v, m) })
 	c.failures = make(map[otherPort]int, len(ports))
 	for port := range ports {
 		count, isKnown := was[port]
@@ -70,15 +71,15 @@ func (c *portChecker) lastEnvironment(pid int) map[string]string {
 	return c.etcdEnv
 }
 
-// portsToCheck returns the URLs of the voters whose agents report that etcd listens. A client port needs a check
-// only while its probe fails.
+// portsToCheck returns the URLs of the voters whose etcd listens, as their agents or their client ports show. A client
+// port needs a check only while its probe fails.
 func portsToCheck(v *model.View) map[otherPort][]string {
 	ports, list := map[otherPort][]string{}, v.Members.Value
 	for _, m := range list.Members {
 		node := list.Instance(m)
 		agent := v.Peers[node]
-		listens := agent.Known() && agent.Value.Member == m.ID && agent.Value.Etcd.Listens()
-		if !listens || m.Learner || node == v.Self.Instance {
+		reportsIt := agent.Known() && agent.Value.Member == m.ID && agent.Value.Etcd.Listens()
+		if listens := reportsIt || serves(v, m); !listens || m.Learner || node == v.Self.Instance {
 			continue
 		}
 		ports[otherPort{node: node}] = m.PeerURLs
@@ -87,6 +88,11 @@ func portsToCheck(v *model.View) map[otherPort][]string {
 		}
 	}
 	return ports
+}
+
+func serves(v *model.View, m model.Member) bool {
+	h := v.Health[m.ID]
+	return h.Known() && h.Value.Serves && h.Value.Member == m.ID
 }
 
 // findClosed returns the ports of which no URL accepts a connection.

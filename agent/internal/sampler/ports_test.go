@@ -32,6 +32,8 @@ func TestClosedPorts(t *testing.T) {
 	add(4, "i-4", model.EtcdReport{}, closed)
 	add(5, "i-5", serves, closed)
 	v.Peers["i-5"] = model.Fact[model.Peer]{Value: v.Peers["i-5"].Value, At: time.Now(), Err: "timed out"}
+	add(6, "i-6", serves, closed) // a firewall leaves only its client port open
+	v.Peers["i-6"], v.Health[6] = model.Fact[model.Peer]{Err: "timed out"}, model.Observed(model.Health{Member: 6, Serves: true}, time.Now())
 	v.Health[2] = model.Fact[model.Health]{Err: "refused"}
 
 	var c portChecker
@@ -49,8 +51,8 @@ func TestClosedPorts(t *testing.T) {
 		expect(nil, nil)
 	}
 	v.Members.Value.Members[0].PeerURLs = []string{open}
-	expect([]model.InstanceID{"i-1"}, []model.InstanceID{"i-2"})
-	delete(v.Health, 2)
+	expect([]model.InstanceID{"i-1", "i-6"}, []model.InstanceID{"i-2"})
+	clear(v.Health)
 	expect(nil, nil)
 }
 

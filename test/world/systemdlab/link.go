@@ -46,6 +46,11 @@ func (n *Net) CloseBothWays(port uint16) (stop func() error, err error) {
 	return n.drop("closed", "input", fmt.Sprintf("iifname != \"lo\" tcp dport %d drop\n iifname != \"lo\" tcp sport %[1]d", port))
 }
 
+// AllowOnly is like ClosePort, for the new connections to all other ports.
+func (n *Net) AllowOnly(port uint16) (stop func() error, err error) {
+	return n.drop("closed", "input", fmt.Sprintf(`iifname != "lo" tcp dport != %d tcp flags & (syn | ack) == syn`, port))
+}
+
 // Lose drops a random share of the packets from other hosts, until the returned function is called.
 func (n *Net) Lose(percent int) (stop func() error, err error) {
 	return n.drop("lossy", "input", fmt.Sprintf(`iifname != "lo" numgen random mod 100 < %d`, percent))

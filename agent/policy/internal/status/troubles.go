@@ -38,7 +38,7 @@ func (a *adviser) comesFirst(t *know.Trouble) bool {
 		return t.Step.Kind != model.StepNothing
 	case t.Effect == know.Accompanies, urgencyToReplace(a.ownView()) == model.BlocksData, a.hasWorseFault(t):
 		return false
-	case t.Effect == know.Stops:
+	case t.Effect == know.Stops, a.hidesAgent(t):
 		return true
 	case len(a.unhealthy) == 0:
 		return rest.state == model.ClusterOK && len(a.faults) > 0 // blocked updates can follow from the trouble
@@ -47,6 +47,11 @@ func (a *adviser) comesFirst(t *know.Trouble) bool {
 	return !slices.ContainsFunc(a.unhealthy, func(v know.MemberReport) bool {
 		return !slices.Contains(t.Nodes, v.Instance) && v.State != know.KnowsLeader && v.State != know.Serving
 	})
+}
+
+// hidesAgent reports whether the rows below are about a silent agent behind the same firewall.
+func (a *adviser) hidesAgent(t *know.Trouble) bool {
+	return t.Kind == problem.PeerPortBlocked && a.table[a.withoutTroubles().row].Problem == problem.AgentSilent && slices.Contains(t.Nodes, a.silent)
 }
 
 // hasWorseFault reports whether a node publishes a fault that the trouble does not explain.
@@ -68,7 +73,7 @@ func (a *adviser) troubleCause(t *know.Trouble) cause {
 	isOther := func(v know.MemberReport) bool { return !slices.Contains(t.Nodes, v.Instance) }
 	crashes := slices.ContainsFunc(a.unstable, func(v advice.UnstableVoter) bool { return isOther(v.MemberReport) })
 	hasMore := crashes || slices.ContainsFunc(a.unhealthy, isOther) || c.voters < a.capacity.Desired
-	if !hasMore && t.Step.Kind != model.StepNothing {
+	if !hasMore && !a.hidesAgent(t) && t.Step.Kind != model.StepNothing {
 		c.text = say.Text{}
 	}
 	c.local = slices.Contains(t.Nodes, a.View.Self.Instance) && t.Effect == know.Stops

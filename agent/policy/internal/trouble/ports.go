@@ -28,7 +28,8 @@ func (s *survey) cannotConnect(from, to *node) bool {
 	if !slices.Contains(from.Network.ClosedPeerPorts, to.id) || s.hasWrongURL(to) {
 		return false
 	}
-	return to.etcd.Listens() && s.responds(from) && s.responds(to)
+	reportsIt := to.etcd.Listens() && s.responds(to)
+	return (reportsIt || to.serves) && s.responds(from) // a firewall can also close the port of its agent
 }
 
 // failedConnections returns the nodes that cannot connect to n, and those to which n cannot connect.
