@@ -95,7 +95,7 @@ func TestPauseRequests(t *testing.T) {
 			v.Lock.Value.Holders = []model.Holder{{Instance: "i-2", Reason: model.LockForFleetLock, Phase: model.InProgress}}
 			v.Peers = map[model.InstanceID]model.Fact[model.Peer]{"i-3": model.Observed(model.Peer{Instance: "i-3", IgnoresPause: true}, t0)}
 		}, model.AnswerRequest{ID: "1", OK: true, Answer: "reboots of group members are paused " + paused +
-			"; i-2 holds the lock already (fleetlock), and can still reboot; an older release of quorumd ignores the pause on i-3: upgrade it there"}},
+			"; i-2 holds the lock already (fleetlock), and can still reboot; an older release of quorumd ignores the pause on i-3; upgrade it there"}},
 		"an earlier read proves nothing": {pause, exists, model.WritePause{Why: "incident", Request: "1"}},
 		"etcd refuses": {pause, func(v *model.View) {
 			v.Outcomes["write-pause/1"] = model.Outcome{Ended: t0, Failures: 3, LastErr: "permission denied"}

@@ -178,7 +178,7 @@ func TestClusterWarnings(t *testing.T) {
 		{"no problem", steady(), time.Hour, model.Idle, nil},
 		{"a voter has been missing for a minute", missingVoter, time.Minute, model.VotersMissing, nil},
 		{"a voter has been missing for 16 minutes", missingVoter, 16 * time.Minute, model.VotersMissing, []model.Warning{{Name: model.WarnVoterCountMismatch, Detail: "2 voters, desired capacity 3"}}},
-		{"launching is suspended", suspended, 0, model.VotersMissing, []model.Warning{{Name: model.WarnVoterCountMismatch, Detail: "2 voters, desired capacity 3, because the process Launch of group g is suspended: " +
+		{"launching is suspended", suspended, 0, model.VotersMissing, []model.Warning{{Name: model.WarnVoterCountMismatch, Detail: "2 voters, desired capacity 3, because the process Launch of group g is suspended; let the group launch instances: " +
 			"aws autoscaling resume-processes --scaling-processes Launch --auto-scaling-group-name g"}}},
 		{"no leader for 2 seconds", leaderless, 2 * time.Second, model.HealthUnknown, nil},
 		{"no leader for 21 seconds", leaderless, 21 * time.Second, model.HealthUnknown, []model.Warning{{Name: model.WarnNoLeader, Detail: "this node has known no leader since 2026-11-22 11:59:39: AgentsUnreachable: no report from i-2, i-3"}}},

@@ -54,7 +54,7 @@ func (c *writers) wait(d time.Duration) {
 			p := &know.Pass{View: &w.view, State: w.state, Now: c.now.Add(w.clock)}
 			p.State.UntaggedSince = know.TrackSince(time.Time{}, p.Now, w.untagged)
 			published := model.Peer{Instance: id, ClusterName: w.view.Self.ClusterName, Writes: report.RecordWrites(p, w.tasks)}
-			warned := &know.Warnings{Config: &p.Config}
+			warned := &know.Warnings{Config: p.Config}
 			report.WriteWarnings(p, warned)
 			w.state, w.warnings = p.State, warned.All
 			for _, other := range c.all {

@@ -359,11 +359,11 @@ func TestOnlyContentIsDamage(t *testing.T) {
 		true:  func(path string) error { return os.WriteFile(path, []byte("no log of etcd"), 0o600) },
 		false: func(path string) error { return os.Symlink("missing", path) },
 	} {
-		dirs := Dirs{Data: t.TempDir()}
+		dirs := datadir.Dirs{Data: t.TempDir()}
 		if err := errors.Join(os.MkdirAll(dirs.LogDir(), 0o700), create(filepath.Join(dirs.LogDir(), "0-0.wal"))); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Inspect(dirs); err == nil || errors.Is(err, model.ErrDamaged) != isDamage {
+		if _, err := datadir.Inspect(dirs); err == nil || errors.Is(err, model.ErrDamaged) != isDamage {
 			t.Errorf("got the error %v, want one that is damage: %t", err, isDamage)
 		}
 	}

@@ -87,14 +87,14 @@ var (
 		decide("Free some space or enlarge the disk, and etcd starts again", ""))
 	NoBackupRoom = LowDiskSpace.or("no more backups fit into {text}, because etcd is on the same disk and needs the rest of it",
 		decide("Free some space or enlarge that disk, or set backup.url to a store on another disk; the backups then continue by themselves", ""))
-	NoRecoverySpace = warning("NoRecoverySpace", 0, diskFull, "{text}; after a loss of the quorum, etcd would stay down: free some space or enlarge the disk", none).
+	NoRecoverySpace = warning("NoRecoverySpace", 0, diskFull, "{text}; after a loss of the quorum, etcd would stay down", decide("Free some space or enlarge the disk", "")).
 			explained("The file system of etcd's data directory has less free space than the size of the database plus 128 MB. A recovery keeps the old data and writes a copy, so after a loss of the quorum, etcd would stay down until there is room.", "Run `quorumd status`, which names the directory, and the size of archived data. Delete archives that you no longer need, or give the instances a larger disk.")
 
 	StateLost = warning("StateLost", Lasting|Outage, firstSteps, "the saved state is lost, and the agent cannot write it again[: {error}]", decide("Make state_dir writable before this agent or etcd stops", "")).
 			explained("Files in `state_dir` were deleted, and the agent cannot write them again. Only the running agent still has this state. Until it is on disk, the guard refuses each start of etcd. The agent tries again every five seconds.", "Keep the agent and etcd running. Run `quorumd status`, which shows the error. Make `state_dir` (`/var/lib/quorumd`) a writable directory with free space.")
-	DataDir = warning("DataDir", 0, firstSteps, "etcd's data is in {file}, but etcd.data_dir is {file2}: set etcd.data_dir to {file}", none).
+	DataDir = warning("DataDir", 0, firstSteps, "etcd's data is in {file}, but etcd.data_dir is {file2}", decide("Set etcd.data_dir to {file}", "")).
 		explained("etcd's data is not in the directory that `etcd.data_dir` names. The agent uses the directory that etcd uses.", "In quorumd.yaml, set `etcd.data_dir` to the directory that `quorumd status` shows. Then restart the agent.")
-	PeerURL = warning("PeerURL", 0, firstSteps, "{this node}'s member has the peer URL {name}, but quorumd.yaml gives {name2}, so etcd keeps its old settings[: correct the settings in quorumd.yaml, then run: "+newAgent+"]", none).
+	PeerURL = warning("PeerURL", 0, firstSteps, "{this node}'s member has the peer URL {name}, but quorumd.yaml gives {name2}, so etcd keeps its old settings", decide("Correct the settings in quorumd.yaml, then run", newAgent)).
 		explained("The settings in quorumd.yaml would change the peer URL of this node's member, for example because TLS was turned on after the node had joined. The other members could not reach the member at the new URL. So etcd on this node keeps its old settings.", "Correct the settings in quorumd.yaml (`etcd.peer_ca_file`, `etcd.peer_port`), then run `systemctl restart quorumd`.")
 )
 
@@ -113,9 +113,9 @@ const runsEtcd = "member {id} ({node}) runs etcd {name}"
 // Reboots do not happen, or happen without the lock.
 var (
 	RebootDidNotHelp = warning("RebootDidNotHelp", 0, nothingReboots,
-		"{name} requires a reboot again ({text}), although this machine has rebooted for it: find out why the reboot did not help", decide("To reboot once more", rebootOnce))
-	ClientRepeats = RebootDidNotHelp.or("a reboot is requested through FleetLock again, although the last one has left the machine at {name}: find out why with rpm-ostree status",
-		decide("To allow one more attempt", rebootOnce))
+		"{name} requires a reboot again ({text}), although this machine has rebooted for it", decide("Find out why the reboot did not help; to reboot once more", rebootOnce))
+	ClientRepeats = RebootDidNotHelp.or("a reboot is requested through FleetLock again, although the last one has left the machine at {name}",
+		decide("Find out why with rpm-ostree status; to allow one more attempt", rebootOnce))
 	ScheduledEvent = warning("ScheduledEvent", 0, nothingReboots, "{text}: EC2 will not wait for the lock", decide("Replace {this instance} before that time", given)).
 			explained("EC2 has scheduled a reboot of this instance, and will not wait for the lock. An earlier reboot does not cancel this event.", "Replace the instance before that time, with the command that `quorumd status` shows.")
 	UnitConflict = warning("UnitConflict", Outage, nothingReboots, "{name} is active[: {text}]", decide("{text2}", "")).
@@ -124,9 +124,9 @@ var (
 
 	PauseUnreadable = warning("PauseUnreadable", 0, nothingReboots, "no node of group {group} reboots, {text}", decide("To delete the pause", "quorumd resume-reboots")).
 			explained("The pause of reboots in etcd is damaged, or a newer release has written it. It counts as a pause without an end.", "Upgrade quorumd on this node, or delete the pause with `quorumd resume-reboots`.")
-	PauseIgnored = warning("PauseIgnored", 0, nothingReboots, "an older release of quorumd ignores the pause on {name}: upgrade it there", none).
+	PauseIgnored = warning("PauseIgnored", 0, nothingReboots, "an older release of quorumd ignores the pause on {nodes}", decide("Upgrade it there", "")).
 			explained("Reboots are paused, but a node does not obey the pause. Its agent is of a release that does not know pauses, or by its clock the pause has ended.", "Upgrade quorumd on that node, or correct its clock. Until then, `quorumd lock acquire --reason TEXT` stops the reboots of all other members, but also delays nodes that leave.")
-	RebootInPause = PauseIgnored.or("{node} has begun a reboot during the pause: check the release of its agent, and its clock", none)
+	RebootInPause = PauseIgnored.or("{node} has begun a reboot during the pause", decide("Check the release of its agent, and its clock", ""))
 )
 
 const rebootOnce = "quorumd reboot --reason TEXT"

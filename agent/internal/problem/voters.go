@@ -86,9 +86,10 @@ var (
 		decide("Find out why etcd crashes. It "+untilStable+". To read its log, run on {node}", etcdLog).
 			withOwner(decide("Find out why etcd crashes. It "+untilStable+". To find its log, run on {node}", ownersSteps)))
 	VoterAlsoCrashes = situation("VoterAlsoCrashes", "", memberDown, "", none)
-	MemberUnstable   = warning("MemberUnstable", 0, memberDown, "{text}[, so the other nodes do not reboot; a member "+untilStable+"]", decide("To read etcd's log, run on {node}", etcdLog))
-	RepeatedCrashes  = warning("RepeatedCrashes", Lasting, memberDown, "etcd on {node} has crashed {count} times within an hour (last: {text})", none).
-				explained("A member has crashed at least three times within an hour. The warning stays between the crashes, and for up to an hour after a repair.", "Run `quorumd status`, which shows the cause of the last crash, and read etcd's log on that node (docs/runbook.md, A member is down).")
+	MemberUnstable   = warning("MemberUnstable", 0, memberDown, "{text}[, so the other nodes do not reboot; a member "+untilStable+"]",
+		decide("To read etcd's log, run on {node}", etcdLog).withOwner(decide("To find etcd's log, run on {node}", ownersSteps)))
+	RepeatedCrashes = warning("RepeatedCrashes", Lasting, memberDown, "etcd on {node} has crashed {count} times within an hour[ (last: {text})]", none).
+			explained("A member has crashed at least three times within an hour. The warning stays between the crashes, and for up to an hour after a repair.", "Run `quorumd status`, which shows the cause of the last crash, and read etcd's log on that node (docs/runbook.md, A member is down).")
 )
 
 // A voter is missing, or no node can join.
@@ -105,7 +106,7 @@ var (
 	VoterCountMismatch = warning("VoterCountMismatch", 0, memberDown, "{text}", none).
 				explained("The number of voters is not the desired capacity. This has lasted for over 15 minutes, or the group cannot launch instances because its process `Launch` is suspended.", "Run `quorumd status` on the nodes that do not vote. If `Launch` is suspended, resume it with the command that `quorumd status` shows.").
 				onStatic("The number of voters has differed from the number of nodes on the list for over 15 minutes.", "Run `quorumd status` on the nodes that do not vote, or correct the list on all nodes.")
-	TooFewLaunched = VoterCountMismatch.or("{count} voters, desired capacity {count2}, because "+suspended+": {command}", none)
+	TooFewLaunched = VoterCountMismatch.or("{count} voters, desired capacity {count2}, because "+suspended, ReplacementSuspended.Step)
 
 	DowngradeEnabled = warning("DowngradeEnabled", Fails, memberDown, "a downgrade of etcd is enabled, so no node can join",
 		decide("Unless you are downgrading the members in place, cancel it with an etcdctl of 3.6 or later", given))
@@ -138,11 +139,11 @@ var (
 
 // The agents disagree about their list, or a voter is not on it.
 var (
-	UnlistedVoter = warning("UnlistedVoter", 0, memberDown, "the voter {id} belongs to {node}, which is not on the list[: add that node to the list, or run: {command}]", none)
+	UnlistedVoter = warning("UnlistedVoter", 0, memberDown, "the voter {id} belongs to {node}, which is not on the list", decide("Add that node to the list, or run", given))
 	NotOnList     = UnlistedVoter.or("the voter {node} is not on the list",
 		decide("If the cluster should keep {node2}, add it to the list again. Otherwise run on {node}", given).withOwner(OwnerReplaces))
-	NotAdopted = UnlistedVoter.or("no agent has adopted the voter {id} ({name}): start the agent on its machine, and check that the list has it", none)
-	OldList    = UnlistedVoter.or("{this node} has no member, and its list lacks the voter {node}[: if {this node} was removed, switch it off; otherwise correct its list]", none)
+	NotAdopted = UnlistedVoter.or("no agent has adopted the voter {id} ({name})", decide("Start the agent on its machine, and check that the list has it", ""))
+	OldList    = UnlistedVoter.or("{this node} has no member, and its list lacks the voter {node}", decide("If {this node} was removed, switch it off; otherwise correct its list", ""))
 
 	_ = warning("ListUnavailable", Fails, stateUnknown, "{text}", none)
 	_ = warning("ListDiffers", Fails, stateUnknown, "{text}", none)
@@ -161,7 +162,7 @@ var (
 	OpenCut            = readError("Allow connections to etcd's peer port between {node} and {node2}", "the error", "{node}")
 	LinkAlsoFails      = situation("LinkAlsoFails", "", memberDown, "", none)
 
-	PeerProxy = warning("PeerProxy", 0, badNetwork, "etcd on {this node} does not reach all members, and "+Proxy+". "+exemptPeers, none).
+	PeerProxy = warning("PeerProxy", 0, badNetwork, "etcd on {this node} does not reach all members, and "+Proxy, decide(exemptPeers, "")).
 			explained("etcd on this node does not reach another member, and a variable such as `HTTPS_PROXY` sends that connection to a proxy. The variable can come from etcd's unit, or from systemd's environment for all units. The agents use no proxy between the nodes, so they can still reach each other.", "Add the hosts or the network of all members to `NO_PROXY` in etcd's unit on each node. Then run `systemctl daemon-reload`, and restart etcd on one node at a time (docs/runbook.md, The network is faulty). If the members need the proxy, check that it allows their peer port.")
 	BypassProxy = decide("On {this node}, "+Proxy+". "+exemptPeers+". For details, run", explain+"PeerProxy")
 

@@ -37,7 +37,7 @@ func (c *portChecker) add(ctx context.Context, s *vitals.Sample, v *model.View) 
 	ports, was := portsToCheck(v), c.failures
 	closed, ended := c.check.Result(0)
 	// A closed port can be why a member does not serve. It must be found before the symptom is shown.
-	isDue := c.check.Due(connectEvery) || slices.ContainsFunc(v.Members.Value.Voters(), func(m model.Member) bool { return !serves(v, m) })
+	isDue := c.check.Due(connectEvery) || slices.ContainsFunc(v.Members.Value.Members, func(m model.Member) bool { return !m.Learner && !serves(v, m) })
 	c.failures = make(map[otherPort]int, len(ports))
 	for port := range ports {
 		count, isKnown := was[port]

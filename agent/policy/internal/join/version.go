@@ -24,7 +24,7 @@ func awaitVersion(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{Reason: r, Detail: detail, Recheck: again}, true
 	}
 	if d, enabled := p.Downgrade(); enabled {
-		return wait(model.DowngradeEnabled, know.DescribeDowngrade(d), time.Time{})
+		return wait(model.DowngradeEnabled, p.Describe(problem.DowngradeEnabled, say.Command(d.Command)), time.Time{})
 	}
 	if !here.Ever() && here.Err == "" {
 		return wait(model.EtcdVersionUnknown, "reading the version of etcd on this node", time.Time{})
@@ -66,7 +66,7 @@ func removeFailedLearner(p *know.Pass, m model.Member) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	}
 	if d, enabled := p.Downgrade(); enabled && m.Name == "" {
-		return model.Verdict{Reason: model.DowngradeEnabled, Detail: know.DescribeDowngrade(d), Action: p.Remove(m, p.View.Self.Instance, string(model.DowngradeEnabled))}, true
+		return model.Verdict{Reason: model.DowngradeEnabled, Detail: p.Describe(problem.DowngradeEnabled, say.Command(d.Command)), Action: p.Remove(m, p.View.Self.Instance, string(model.DowngradeEnabled))}, true
 	}
 	out := func(r model.Reason, detail, seen string) (model.Verdict, bool) {
 		p.State.FailedVersion = model.FailedVersion{Declared: p.View.EtcdVersion.Value, Cluster: p.View.ClusterVersion.Value, Seen: seen, Since: p.Now}
@@ -123,7 +123,7 @@ var fixedIn36 = model.Version{Major: 3, Minor: 6, Patch: 4}
 // about a downgrade.
 func VersionWarnings(p *know.Pass, w *know.Warnings) {
 	if cancel, enabled := p.Downgrade(); enabled {
-		w.AddAs(model.WarnDowngradeEnabled, say.Detail(know.DescribeDowngrade(cancel)), model.NextStep{})
+		w.AddAs(model.WarnDowngradeEnabled, problem.DowngradeEnabled.Cause.With(), cancel)
 	}
 	// Include this node, even if it is not a member yet.
 	newest, _ := model.ParseVersion(p.View.EtcdVersion.Value)

@@ -19,8 +19,3 @@ func (p *Pass) Downgrade() (model.NextStep, bool) {
 	cancel, _ := p.Etcdctl(model.CmdCancelDowngrade.With())
 	return p.Config.Advise(problem.DowngradeEnabled.Step, cancel.Value()), true
 }
-
-// DescribeDowngrade returns the cause and that step in one text.
-func DescribeDowngrade(cancel model.NextStep) string {
-	return problem.DowngradeEnabled.Cause.With().String() + ". " + cancel.Do + ": " + cancel.Command
-}

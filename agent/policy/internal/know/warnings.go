@@ -10,7 +10,7 @@ import (
 
 // Warnings collects the warnings of one decision.
 type Warnings struct {
-	Config *model.Config
+	Config model.Config
 	All    []model.Warning
 }
 
@@ -30,6 +30,11 @@ func (w *Warnings) AddAs(name string, cause say.Text, step model.NextStep) *mode
 	}
 	w.All = append(w.All, model.Warning{Name: name, Detail: detail, Cause: cause, Step: step})
 	return &w.All[len(w.All)-1]
+}
+
+// Describe returns a warning's cause and step as the detail of a verdict.
+func (p *Pass) Describe(warning *problem.Problem, values ...say.Text) string {
+	return (&Warnings{Config: p.Config}).Add(warning, values...).Detail
 }
 
 // VoterCount compares the number of voters with the number that the cluster should have.

@@ -101,5 +101,5 @@ func refusesRepeat(p *know.Pass) bool {
 
 // repeatText does not name the client, because its id is enough to release its lock.
 func repeatText(p *know.Pass) string {
-	return (&know.Warnings{Config: &p.Config}).Add(problem.ClientRepeats, say.Name(p.View.Self.OS)).Detail
+	return p.Describe(problem.ClientRepeats, say.Name(p.View.Self.OS))
 }

@@ -67,8 +67,8 @@ func notStopped(p *know.Pass) (out []string) {
 			out = append(out, fmt.Sprintf("%s holds the lock already (%s), and can still reboot", h.Instance, h.Reason))
 		}
 	}
-	if old := olderAgents(p); old != "" {
-		out = append(out, old)
+	if old := olderAgents(p); old != nil {
+		out = append(out, p.Describe(problem.PauseIgnored, say.Nodes(old)))
 	}
 	return out
 }
@@ -105,8 +105,8 @@ func PauseWarnings(p *know.Pass, w *know.Warnings) {
 	if pause.Err != "" {
 		w.Add(problem.PauseUnreadable, say.Group(p.Config.LockGroup), say.Detail(pause.String()))
 	}
-	if old := olderAgents(p); old != "" {
-		w.AddAs(model.WarnPauseIgnored, say.Detail(old), model.NextStep{})
+	if old := olderAgents(p); old != nil {
+		w.Add(problem.PauseIgnored, say.Nodes(old))
 	}
 	// Workers do not read each other's status, so only this shows an older agent among them.
 	for _, h := range p.View.Lock.Value.Holders {
@@ -116,17 +116,13 @@ func PauseWarnings(p *know.Pass, w *know.Warnings) {
 	}
 }
 
-// olderAgents describes the agents of other members whose release does not know pauses. It returns ""
-// if there are none. The last report of an agent counts, even if the agent does not respond now.
-func olderAgents(p *know.Pass) string {
-	var old []model.InstanceID
+// olderAgents returns the nodes of other members whose release does not know pauses.
+// The last report of an agent counts, even if the agent does not respond now.
+func olderAgents(p *know.Pass) (old []model.InstanceID) {
 	for _, id := range slices.Sorted(maps.Keys(p.View.Peers)) {
 		if p.Config.Role != model.RoleWorker && p.View.Peers[id].Value.IgnoresPause && p.List.HasInstance(id) {
 			old = append(old, id)
 		}
 	}
-	if len(old) == 0 {
-		return ""
-	}
-	return problem.PauseIgnored.Cause.With(say.Name(model.JoinIDs(old))).String()
+	return old
 }

@@ -36,7 +36,7 @@ const templateOldAfter = 7 * 24 * time.Hour
 // Warnings returns the problems that only an operator can solve. The parameter question is that of the
 // concern join, or nil.
 func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
-	w := &know.Warnings{Config: &p.Config}
+	w := &know.Warnings{Config: p.Config}
 	groupWarnings(p, w, question)
 	listWarnings(p, w)
 	if since := p.State.Leader.LeaderlessSince; !since.IsZero() && p.Now.Sub(since) > noLeaderAfter {
