@@ -96,6 +96,7 @@
 //	agent/control                    the socket for the commands of operators
 //	agent/fleetlock                  the FleetLock protocol, for Zincati and other clients
 //	agent/internal/problem           one declaration for each situation and warning: its words, step and explanation
+//	agent/internal/warn              makes warnings from their declarations
 //	agent/internal/say               a sentence as data: merges, shortens and prints it
 //	agent/page                       the status page
 //	agent/explain                    the text of each reason and alert, and the list of all explanations

@@ -97,7 +97,8 @@ func (a *Agent) logCluster(p *Pass) {
 	}
 	a.cluster = s.State
 	level := slog.LevelInfo
-	if s.State == model.ClusterDown || s.Kind == model.StepRun || s.Kind == model.StepDecide {
+	needsOperator := s.Kind == model.StepRun || s.Kind == model.StepDecide
+	if s.State == model.ClusterDown || needsOperator && !s.OnlyWarns() { // a warning has its own line
 		level = slog.LevelWarn
 	}
 	a.log.Log(context.Background(), level, "cluster "+string(s.State), "reason", s.Reason, "detail", s.Text(), "do", s.Do, "command", s.Command)

@@ -86,6 +86,9 @@ const FirstLineLength = 200
 // RunbookURL is the address of the runbook. A [Summary] has the anchor of its section.
 const RunbookURL = "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md"
 
+// OnlyWarns reports whether a warning gives the cause and the step, because nothing else is wrong.
+func (s Summary) OnlyWarns() bool { return s.Situation == problem.OnlyWarning }
+
 // Text describes the state in one sentence. The sentence does not repeat the value of State, such
 // as at-risk.
 func (s Summary) Text() string { return s.Line().String() }

@@ -65,6 +65,9 @@ func (c Cluster) line() say.Text {
 	return line.Or(c.Text)
 }
 
+// OnlyWarns reports whether a warning gives both lines, because nothing else is wrong.
+func (c Cluster) OnlyWarns() bool { return c.Situation == problem.OnlyWarning }
+
 // FirstLine returns the field Text with at most room characters.
 func (c Cluster) FirstLine(room int) string { return c.line().Fit(room) }
 

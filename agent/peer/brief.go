@@ -31,7 +31,7 @@ func BriefFromPass(v model.View, d model.Decision, about Identity) Status {
 	v.Members.Value.Members, v.Health, v.Peers, v.Outcomes, v.Lock = nil, nil, nil, nil, model.Fact[model.Lock]{}
 	d.Warnings, d.Spaces, d.Compared, about.AgentURL = nil, nil, model.ComparisonReport{}, nil
 	s := FromPass(v, d, about)
-	if s.Agents = nil; s.Cluster.Do == "" {
+	if s.Agents = nil; s.Cluster.Do == "" || s.Cluster.OnlyWarns() { // a warning does not help a node that seeks its cluster
 		s.Cluster = Cluster{State: s.Cluster.State}
 	}
 	s.Machine, s.Lifecycle, s.Etcd.Health, s.Etcd.DataDir = "", Lifecycle{}, nil, ""

@@ -197,7 +197,7 @@ func fromDecision(v model.View, d model.Decision, sequence uint64) Decision {
 		}
 	}
 	for _, w := range d.Warnings {
-		out.Warnings = append(out.Warnings, Warning{Name: w.Name, Detail: limitTo(w.Detail, maxWarning)})
+		out.Warnings = append(out.Warnings, Warning{Name: w.Name, Detail: limitTo(w.Detail, maxWarning), Command: limitTo(w.Step.Command, maxWarning)})
 	}
 	out.Writes = fromWrites(d.Writes)
 	if f := v.InFlight; f != nil {

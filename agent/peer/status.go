@@ -291,6 +291,8 @@ type Verdict struct {
 type Warning struct {
 	Name   string `json:"name"`
 	Detail string `json:"detail"`
+	// Command is the command with which Detail ends, if it has one.
+	Command string `json:"command,omitempty"`
 }
 
 // InFlight is a running action.

@@ -19,7 +19,7 @@ func TestSituations(t *testing.T) {
 			s := &scene{newVerifying(steady())}
 			c.arrange(s)
 			_, d := Next(s.cfg, s.state, s.view)
-			_, row, _ := status.Summarize(newPass(s.cfg, s.state, &s.view), d.Verdicts)
+			_, row, _ := status.Summarize(newPass(s.cfg, s.state, &s.view), d.Verdicts, d.Warnings)
 			if named := d.Summary.Situation; named != row.Name && name != "Healthy" {
 				t.Errorf("the summary names the situation %q, want %s", named, row.Name)
 			}

@@ -38,7 +38,7 @@ func TestSummaryNamesCertificate(t *testing.T) {
 		{"etcd rejects the agent", adopted(model.PortInconclusive), nil, "certificates or a password prevent", false},
 		{"an adopted member needs no address", adopted(model.PortUnresponsive), []model.Certificate{noAddress}, "this node has not found a cluster yet", false},
 		{"a new member needs its address", newNode, []model.Certificate{noAddress}, noAddress.Rejected, true},
-		{"the cluster is healthy", steady(), []model.Certificate{rejected}, "", true},
+		{"the cluster is healthy", steady(), []model.Certificate{rejected}, rejected.Rejected, true},
 	} {
 		c.view.Certificates = model.Observed(c.files, t0)
 		_, d := Next(model.DefaultConfig(), model.State{}, c.view)

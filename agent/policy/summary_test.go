@@ -193,7 +193,7 @@ func TestSummaryWhileRecovering(t *testing.T) {
 	v := stuckView(know.Leaderless, know.NoReport, know.NoReport)
 	p := newPass(model.DefaultConfig(), model.State{KnowState: model.KnowState{Terminated: map[model.InstanceID]bool{"i-2": true, "i-3": true}}}, &v)
 	busy := model.Verdict{Reason: model.Busy, Detail: "Recovering, stop-etcd: stopping etcd"}
-	s, _, _ := status.Summarize(p, map[model.Concern]model.Verdict{model.ConcernElection: busy})
+	s, _, _ := status.Summarize(p, map[model.Concern]model.Verdict{model.ConcernElection: busy}, nil)
 	if want := "2 of 3 voters are terminated or have no data"; s.Reason != model.QuorumLost || s.Cause != want {
 		t.Errorf("got reason %s and cause %q, want %s and %q", s.Reason, s.Cause, model.QuorumLost, want)
 	}

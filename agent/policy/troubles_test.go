@@ -256,7 +256,7 @@ func TestPastEventsOnlyWarn(t *testing.T) {
 		v.Exits = model.Exits{Crashes: 6, Last: model.Exit{Cause: model.ExitKilled}, Ago: 10 * time.Minute}
 	})
 	d := s.after(time.Second)
-	if want := []string{model.WarnLeaderFlapping, model.WarnRepeatedCrashes}; d.Summary.Kind != model.StepNothing || !slices.Equal(warningNames(d), want) {
+	if want := []string{model.WarnLeaderFlapping, model.WarnRepeatedCrashes}; !d.Summary.OnlyWarns() || d.Summary.State != model.ClusterOK || !slices.Equal(warningNames(d), want) {
 		t.Errorf("got the advice %q and the warnings %v, want only %v", d.Summary.Do, d.Warnings, want)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/waits"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/report"
@@ -54,7 +55,7 @@ func (c *writers) wait(d time.Duration) {
 			p := &know.Pass{View: &w.view, State: w.state, Now: c.now.Add(w.clock)}
 			p.State.UntaggedSince = know.TrackSince(time.Time{}, p.Now, w.untagged)
 			published := model.Peer{Instance: id, ClusterName: w.view.Self.ClusterName, Writes: report.RecordWrites(p, w.tasks)}
-			warned := &know.Warnings{Config: p.Config}
+			warned := &warn.List{Config: p.Config}
 			report.WriteWarnings(p, warned)
 			w.state, w.warnings = p.State, warned.All
 			for _, other := range c.all {

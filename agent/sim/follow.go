@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -103,6 +104,9 @@ func (w *world) followAdvice() {
 // publishSummary lets the other agents read the advice if it has changed. To save time, it ignores a change of the
 // texts, and the advice about the cluster unless the operator of this file acts on it.
 func (a *agent) publishSummary(s model.Summary) {
+	if s.OnlyWarns() { // other agents do not read that step, and the simulated operators leave warnings alone
+		s.Reason, s.Cause, s.Diagnosis, s.NextStep = "", "", say.Text{}, model.NextStep{}
+	}
 	was := a.summary
 	a.summary = s
 	changed := s.Fault.Reason != was.Fault.Reason || s.Fault.Step != was.Fault.Step

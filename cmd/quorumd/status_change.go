@@ -74,7 +74,7 @@ func (u *ui) printPending(r report) {
 	}
 	for i, line := range pending.lines() {
 		next := ""
-		if i == len(pending)-1 && r.Cluster.Do == "" { // otherwise that advice comes first
+		if i == len(pending)-1 && (r.Cluster.Do == "" || r.Cluster.OnlyWarns()) { // otherwise that advice comes first
 			next = "; " + howToApply(r.Self.Lock)
 		}
 		fmt.Fprintf(u.out, "pending on %s%s\n", clean(line), next)

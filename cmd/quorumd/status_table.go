@@ -35,7 +35,7 @@ func (u *ui) report(r report, verbose bool) error {
 	}
 	u.printPause(r.Self.Lock)
 	for _, w := range r.Self.Decision.Warnings {
-		if c := r.Cluster.Command; c != "" && strings.HasSuffix(w.Detail, c) {
+		if w.Command != "" && w.Command == r.Cluster.Command && !r.Cluster.OnlyWarns() {
 			continue // the headline already shows this problem and its command
 		}
 		fmt.Fprintf(u.out, "%s: %s: %s\n", u.paint(red, "warning"), clean(w.Name), clean(w.Detail))

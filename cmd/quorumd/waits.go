@@ -37,7 +37,7 @@ func (p *waitPrinter) showObstacle(ctx context.Context, own peer.Status, lock pe
 	}
 	c := own.Cluster
 	needsOperator := c.Advice.Kind == model.StepRun.String() || c.Advice.Kind == model.StepDecide.String()
-	if p.showWait(ctx, own, id) && needsOperator {
+	if p.showWait(ctx, own, id) && needsOperator && !c.OnlyWarns() {
 		p.sayOnce(strings.TrimSuffix("do: "+c.Do+": "+c.Command, ": "))
 	}
 }

@@ -150,11 +150,17 @@ func (o operator) readJSON(reader *systemdlab.Host) (peer.Cluster, error) {
 	return status.Cluster, nil
 }
 
-// awaitOK waits until each host shows a healthy cluster, and advises nothing.
+// awaitOK waits until each host shows a healthy cluster, and advises nothing. A warning about the past can remain.
 func (o operator) awaitOK(hosts ...*systemdlab.Host) {
 	o.t.Helper()
 	for _, h := range hosts {
-		o.awaitText(h, `^etcd OK: .*\ndo: nothing$`)
+		o.awaitHeadline(h, `^etcd OK: `, func(head string) error {
+			c, err := o.readJSON(h)
+			if err == nil && !strings.HasSuffix(head, "\ndo: nothing") && !c.OnlyWarns() {
+				err = errors.New("there is still something to do")
+			}
+			return err
+		})
 	}
 }
 

@@ -160,10 +160,11 @@ func namesExpiredFile(text string) bool {
 	return err == nil && c.NotAfter.Before(time.Now())
 }
 
-// explains reports whether the advice for a healthy cluster has a real cause.
+// explains reports whether the advice for a healthy cluster has a real cause. Any warning counts as one, unless it has a
+// situation of its own.
 func (t truth) explains(c peer.Cluster, e expected) bool {
 	namesExpiredCA := t.expiredCA && strings.Contains(c.Text, "the CA expired")
-	return slices.Contains(e.warns, model.Reason(c.Reason)) || namesExpiredFile(c.Text) || namesExpiredCA
+	return c.OnlyWarns() || slices.Contains(e.warns, model.Reason(c.Reason)) || namesExpiredFile(c.Text) || namesExpiredCA
 }
 
 // printed returns the text of the first line. The state before it leaves least room if it is long, and has lasted for long.

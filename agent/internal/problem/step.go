@@ -110,8 +110,9 @@ func stalled(what, on say.Phrase) *Step {
 
 // The steps of several problems. Their rules give the command that explains a reason.
 var (
-	Correct  = decide("Correct this, with the steps in", given)
-	ForSteps = decide("For the steps, run", given)
+	Correct    = decide("Correct this, with the steps in", given)
+	ForSteps   = decide("For the steps, run", given)
+	ForDetails = decide("{text}. For details, run", given)
 )
 
 // The answers to a request that the platform does not allow.

@@ -19,10 +19,14 @@ const (
 	Minority      say.Phrase = "<<etcd still has a quorum, but only >{text2}<, so it can stop at any moment>: >{text}"
 	NoWrites      say.Phrase = "etcd accepts no writes"
 	NoWritesFor   say.Phrase = "<" + NoWrites + ": >{text}"
+	AlsoWarns     say.Phrase = "{text}; warning {reason}[: {text2}]"
 	ReportedBy    say.Phrase = "{text}[ (reported by {node})]"
 )
 
 var Healthy = situation("Healthy", "", firstSteps, "", none)
+
+// OnlyWarning is the name of the situation in which a warning gives both lines, because nothing else is wrong.
+const OnlyWarning = "Warning"
 
 // A voter is unhealthy. The situation is the state of the first one that needs an operator.
 var (

@@ -3,6 +3,7 @@ package advice
 import (
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/restart"
@@ -20,7 +21,7 @@ func changeFault(p *know.Pass) model.Fault {
 }
 
 // ChangeWarning warns while etcd runs after a fallback, which would otherwise hide the fault from the alerts.
-func ChangeWarning(p *know.Pass, w *know.Warnings) {
+func ChangeWarning(p *know.Pass, w *warn.List) {
 	if c := p.View.Change.Value; c.Failure != "" {
 		w.Add(problem.ChangeFailed, say.Detail(restart.FailureText(c)))
 	}

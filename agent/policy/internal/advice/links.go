@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -120,7 +121,7 @@ func stepForCut(p *know.Pass, cut model.Link) model.NextStep {
 }
 
 // LinkWarnings warns about lasting cuts, and about a wrong peer URL or a proxy of this node's member.
-func LinkWarnings(p *know.Pass, w *know.Warnings) {
+func LinkWarnings(p *know.Pass, w *warn.List) {
 	if p.View.PeerProxy != "" {
 		w.Add(problem.PeerProxy, say.Name(p.View.PeerProxy))
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -54,7 +55,7 @@ func lastExit(p *know.Pass, v know.MemberReport) (exit model.Exit) {
 
 // UnstableWarning warns about voters that keep crashing. It has the same name during a crash and between two
 // crashes, so that an alert can fire.
-func UnstableWarning(p *know.Pass, w *know.Warnings) {
+func UnstableWarning(p *know.Pass, w *warn.List) {
 	if all := UnstableVoters(p); len(all) > 0 {
 		w.Add(problem.MemberUnstable, CausesOf(all), say.Node(all[0].Name()))
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -24,7 +25,7 @@ func awaitVersion(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{Reason: r, Detail: detail, Recheck: again}, true
 	}
 	if d, enabled := p.Downgrade(); enabled {
-		return wait(model.DowngradeEnabled, p.Describe(problem.DowngradeEnabled, say.Command(d.Command)), time.Time{})
+		return wait(model.DowngradeEnabled, warn.Describe(p.Config, problem.DowngradeEnabled, say.Command(d.Command)), time.Time{})
 	}
 	if !here.Ever() && here.Err == "" {
 		return wait(model.EtcdVersionUnknown, "reading the version of etcd on this node", time.Time{})
@@ -66,7 +67,7 @@ func removeFailedLearner(p *know.Pass, m model.Member) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	}
 	if d, enabled := p.Downgrade(); enabled && m.Name == "" {
-		return model.Verdict{Reason: model.DowngradeEnabled, Detail: p.Describe(problem.DowngradeEnabled, say.Command(d.Command)), Action: p.Remove(m, p.View.Self.Instance, string(model.DowngradeEnabled))}, true
+		return model.Verdict{Reason: model.DowngradeEnabled, Detail: warn.Describe(p.Config, problem.DowngradeEnabled, say.Command(d.Command)), Action: p.Remove(m, p.View.Self.Instance, string(model.DowngradeEnabled))}, true
 	}
 	out := func(r model.Reason, detail, seen string) (model.Verdict, bool) {
 		p.State.FailedVersion = model.FailedVersion{Declared: p.View.EtcdVersion.Value, Cluster: p.View.ClusterVersion.Value, Seen: seen, Since: p.Now}
@@ -121,7 +122,7 @@ var fixedIn36 = model.Version{Major: 3, Minor: 6, Patch: 4}
 // is too old for a safe upgrade to the next minor version. A fault that matters only in an upgrade is
 // dormant until a node has the next minor version, because some distributions never fix it. It also warns
 // about a downgrade.
-func VersionWarnings(p *know.Pass, w *know.Warnings) {
+func VersionWarnings(p *know.Pass, w *warn.List) {
 	if cancel, enabled := p.Downgrade(); enabled {
 		w.AddAs(model.WarnDowngradeEnabled, problem.DowngradeEnabled.Cause.With(), cancel)
 	}
@@ -147,7 +148,8 @@ func VersionWarnings(p *know.Pass, w *know.Warnings) {
 		case v.Before(know.PromotesSafely):
 			w.Add(problem.PromotesEarly, member, node, runs, say.Name(know.PromotesSafely.String()))
 		case v.Before(model.KeepsVotes):
-			w.Add(problem.ForgetsVotes, member, node, runs, say.Name(model.KeepsVotes.String())).Dormant = next == ""
+			w.Add(problem.ForgetsVotes, member, node, runs, say.Name(model.KeepsVotes.String()))
+			w.Last().Dormant = next == ""
 		case v.SameLine(fixedIn36) && v.Before(fixedIn36):
 			w.Add(problem.EtcdOutdated, member, node, runs, say.Name(fixedIn36.String()))
 		}

@@ -299,3 +299,8 @@ func (p *Pass) CanRecover() bool { return p.Config.Recover || p.Record().Recover
 func (p *Pass) IsIn(voters []model.Voter) bool {
 	return slices.ContainsFunc(voters, func(v model.Voter) bool { return v.Member == p.Own })
 }
+
+// VoterCount compares the number of voters with the number that the cluster should have.
+func (p *Pass) VoterCount(have, want int) say.Text {
+	return problem.VoterCount.On(p.Config.Platform.Words).With(say.Count(have), say.Count(want))
+}

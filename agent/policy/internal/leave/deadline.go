@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -183,7 +184,7 @@ func (l *leaver) hookExpires() time.Time {
 }
 
 // HookWarnings warns about hooks that end an instance before its node can leave.
-func HookWarnings(p *know.Pass, w *know.Warnings) {
+func HookWarnings(p *know.Pass, w *warn.List) {
 	own, _ := p.Hook(model.TransitionTerminating)
 	for _, h := range p.View.Group.Value.Hooks {
 		if h.EndsInstance() && h.Name != own.Name && h.Timeout < p.Config.ReplacementWait+p.Config.Margin {

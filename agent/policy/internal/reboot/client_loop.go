@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -101,5 +102,5 @@ func refusesRepeat(p *know.Pass) bool {
 
 // repeatText does not name the client, because its id is enough to release its lock.
 func repeatText(p *know.Pass) string {
-	return p.Describe(problem.ClientRepeats, say.Name(p.View.Self.OS))
+	return warn.Describe(p.Config, problem.ClientRepeats, say.Name(p.View.Self.OS))
 }

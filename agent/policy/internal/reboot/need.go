@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -132,7 +133,7 @@ func noNewPackage(known []string, now model.RebootSignal) bool {
 
 // RepeatedWarnings warns about the sources and clients that still require a reboot after the machine
 // has rebooted for them.
-func RepeatedWarnings(p *know.Pass, w *know.Warnings) {
+func RepeatedWarnings(p *know.Pass, w *warn.List) {
 	if refusesRepeat(p) {
 		w.Add(problem.ClientRepeats, say.Name(p.View.Self.OS))
 	}
@@ -146,7 +147,7 @@ func RepeatedWarnings(p *know.Pass, w *know.Warnings) {
 
 // ScheduledWarning warns about a reboot that EC2 has scheduled. An earlier reboot of the machine does
 // not cancel the event, so only a replacement of the instance prevents a reboot without the lock.
-func ScheduledWarning(p *know.Pass, w *know.Warnings) {
+func ScheduledWarning(p *know.Pass, w *warn.List) {
 	if event := p.View.RebootSignals[model.RebootSourceScheduledEvents].Value; event.Required && p.Record().Terminating == nil {
 		w.Add(problem.ScheduledEvent, say.Detail(event.Why), say.Command(model.ReplaceCommand(p.View.Self.Instance)))
 	}
@@ -249,7 +250,7 @@ func sameReboot(a, b *model.LastReboot) bool {
 
 // RebooterWarnings warns about other units that reboot this machine. An update reaches all nodes at
 // about the same time, so such units can reboot a majority together.
-func RebooterWarnings(p *know.Pass, w *know.Warnings) {
+func RebooterWarnings(p *know.Pass, w *warn.List) {
 	for _, r := range p.View.Rebooters.Value {
 		w.Add(problem.UnitConflict, say.Name(r.Unit), say.Detail(r.Why), say.Detail(r.Do))
 	}

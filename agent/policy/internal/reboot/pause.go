@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -68,7 +69,7 @@ func notStopped(p *know.Pass) (out []string) {
 		}
 	}
 	if old := olderAgents(p); old != nil {
-		out = append(out, p.Describe(problem.PauseIgnored, say.Nodes(old)))
+		out = append(out, warn.Describe(p.Config, problem.PauseIgnored, say.Nodes(old)))
 	}
 	return out
 }
@@ -97,7 +98,7 @@ func changePause(p *know.Pass, r model.Request, a model.Action) model.Verdict {
 }
 
 // PauseWarnings warns about a pause that cannot be read, and about nodes that do not obey the pause.
-func PauseWarnings(p *know.Pass, w *know.Warnings) {
+func PauseWarnings(p *know.Pass, w *warn.List) {
 	pause, ok := activePause(p)
 	if !ok {
 		return

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -41,7 +42,7 @@ func Recovered(p *know.Pass) *model.Recovery {
 }
 
 // RecoveredWarning warns that this node has replaced a cluster that had lost its quorum.
-func RecoveredWarning(p *know.Pass, w *know.Warnings) {
+func RecoveredWarning(p *know.Pass, w *warn.List) {
 	r := Recovered(p)
 	if r == nil {
 		return

@@ -5,6 +5,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -16,7 +17,7 @@ const backupLateAfter = 3
 // backupWarning warns if the newest backup has possibly lacked data for too long. It needs no report of
 // a failure, so it also works if the agent that makes the backups is down. Without a quorum, no backup
 // is expected.
-func backupWarning(p *know.Pass, w *know.Warnings) {
+func backupWarning(p *know.Pass, w *warn.List) {
 	t, every := p.State.Backups, p.Config.BackupEvery
 	if every == 0 || !isMemberWithQuorum(p) || p.Now.Sub(t.Unconfirmed()) <= backupLateAfter*every {
 		return
@@ -36,7 +37,7 @@ func isMemberWithQuorum(p *know.Pass) bool { return p.HasList && p.Own != 0 }
 const logLateAfter = time.Minute
 
 // logWarning is like backupWarning, for the log.
-func logWarning(p *know.Pass, w *know.Warnings) {
+func logWarning(p *know.Pass, w *warn.List) {
 	late := p.Now.Sub(p.State.Log.Unconfirmed())
 	if p.Config.LogEvery == 0 || !isMemberWithQuorum(p) || late <= backupLateAfter*p.Config.LogEvery+logLateAfter {
 		return
@@ -71,7 +72,7 @@ func recentlyLost(p *know.Pass) (_ know.LostFiles, found bool) {
 }
 
 // lostFilesWarning warns if the store has lost files, because no new range brings the earlier moments back.
-func lostFilesWarning(p *know.Pass, w *know.Warnings) {
+func lostFilesWarning(p *know.Pass, w *warn.List) {
 	l, found := recentlyLost(p)
 	if !found {
 		return
@@ -85,7 +86,7 @@ func lostFilesWarning(p *know.Pass, w *know.Warnings) {
 
 // v2Warning warns if a member has keys of the v2 API. All members have the same keys, but possibly only
 // some of them serve that API.
-func v2Warning(p *know.Pass, w *know.Warnings) {
+func v2Warning(p *know.Pass, w *warn.List) {
 	for _, m := range p.List.Members {
 		if p.View.Health[m.ID].Value.V2Keys {
 			w.Add(problem.V2Keys)

@@ -6,12 +6,13 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // backupRoomWarning warns on all nodes if the backups of any node have reached etcd's reserve. That also holds
 // while another node makes the backups, because its disk is usually as large, and will be next.
-func backupRoomWarning(p *know.Pass, w *know.Warnings) {
+func backupRoomWarning(p *know.Pass, w *warn.List) {
 	var full []say.Text
 	if dir := p.View.NoBackupRoom; dir != "" {
 		full = append(full, problem.OnNode.With(say.File(dir), say.Node(p.View.Self.Instance)))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -13,13 +14,14 @@ import (
 )
 
 // certificateWarnings warns about certificates that cannot be used or renewed, or that expire soon.
-func certificateWarnings(p *know.Pass, w *know.Warnings) {
+func certificateWarnings(p *know.Pass, w *warn.List) {
 	if why := advice.RejectedCertificate(p).Rejected; why != "" {
 		w.Add(problem.CertificateRejected, say.Detail(why))
 	}
 	for _, c := range p.View.Certificates.Value {
 		if found, text := certificateProblem(p, c); found != nil {
-			w.Add(found, text, say.File(c.File), say.Name(c.Setting), say.Time(c.NotAfter), say.Error(cmp.Or(c.Problem, c.Renewal))).File = c.File
+			w.Add(found, text, say.File(c.File), say.Name(c.Setting), say.Time(c.NotAfter), say.Error(cmp.Or(c.Problem, c.Renewal)))
+			w.Last().File = c.File
 		}
 	}
 }
@@ -65,7 +67,7 @@ func expiry(p *know.Pass, end time.Time) say.Text {
 
 // clientCertificateWarnings warns about certificates of applications that expire soon. It also uses a
 // stale member list, so that a failed read does not end the alert.
-func clientCertificateWarnings(p *know.Pass, w *know.Warnings) {
+func clientCertificateWarnings(p *know.Pass, w *warn.List) {
 	for _, c := range p.View.Members.Value.Certificates {
 		if !p.Now.Before(c.Warn) {
 			w.Add(problem.ClientCertificateExpiring, say.Name(c.Name), expiry(p, c.Expires), say.Command(shell.Command("quorumd certificate --forget", c.Name)))

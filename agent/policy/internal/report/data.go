@@ -2,12 +2,13 @@ package report
 
 import (
 	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 )
 
 // dataWarnings warns about a difference, and about etcd's alarm.
-func dataWarnings(p *know.Pass, w *know.Warnings) {
+func dataWarnings(p *know.Pass, w *warn.List) {
 	if why := p.DifferenceText(); !why.IsEmpty() {
 		w.Add(problem.DataDiffers, why)
 	}

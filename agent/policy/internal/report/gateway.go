@@ -3,12 +3,13 @@ package report
 import (
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // gatewayWarning uses the last result even if it is old, because only a new try can end the warning.
-func gatewayWarning(p *know.Pass, w *know.Warnings) {
+func gatewayWarning(p *know.Pass, w *warn.List) {
 	switch g := p.View.Gateway.Value; g.State {
 	case model.GatewayOpen:
 		w.AddAs(model.WarnGatewayOpen, problem.GatewayOpen.Cause.With(), closeGateway(p))

@@ -3,13 +3,14 @@ package report
 import (
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // quotaWarning warns about the database that is nearest to its quota, from 80 % on. etcd compares the
 // size of the file with the quota, even if most of the file is free.
-func quotaWarning(p *know.Pass, w *know.Warnings) {
+func quotaWarning(p *know.Pass, w *warn.List) {
 	if p.NoSpace() {
 		return
 	}
@@ -36,7 +37,7 @@ func quotaWarning(p *know.Pass, w *know.Warnings) {
 const nearQuota = 0.8
 
 // recoverySpaceWarning warns while there is still time to enlarge the disk.
-func recoverySpaceWarning(p *know.Pass, w *know.Warnings) {
+func recoverySpaceWarning(p *know.Pass, w *warn.List) {
 	if d := p.View.Data.Value; d.NoRecoverySpace != "" && d.LowSpace == "" {
 		w.Add(problem.NoRecoverySpace, say.Detail(d.NoRecoverySpace))
 	}

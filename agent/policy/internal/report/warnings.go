@@ -9,6 +9,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/join"
@@ -36,7 +37,7 @@ const templateOldAfter = 7 * 24 * time.Hour
 // Warnings returns the problems that only an operator can solve. The parameter question is that of the
 // concern join, or nil.
 func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
-	w := &know.Warnings{Config: p.Config}
+	w := &warn.List{Config: p.Config}
 	groupWarnings(p, w, question)
 	listWarnings(p, w)
 	if since := p.State.Leader.LeaderlessSince; !since.IsZero() && p.Now.Sub(since) > noLeaderAfter {
@@ -79,7 +80,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 }
 
 // groupWarnings warns about faults in the configuration of the group.
-func groupWarnings(p *know.Pass, w *know.Warnings, question *model.Summary) {
+func groupWarnings(p *know.Pass, w *warn.List, question *model.Summary) {
 	g := p.View.Group
 	if !g.Ever() || g.Value.Name == "" {
 		return
@@ -99,7 +100,7 @@ func groupWarnings(p *know.Pass, w *know.Warnings, question *model.Summary) {
 }
 
 // hookWarnings warns about missing or wrong lifecycle hooks.
-func hookWarnings(p *know.Pass, w *know.Warnings) {
+func hookWarnings(p *know.Pass, w *warn.List) {
 	g := p.View.Group
 	if g.Value.HooksErr != "" {
 		w.Add(problem.HooksUnavailable, say.Group(g.Value.Name), say.Error(g.Value.HooksErr))
@@ -115,7 +116,7 @@ func hookWarnings(p *know.Pass, w *know.Warnings) {
 }
 
 // alarmWarnings warns about members that have raised the alarm NOSPACE.
-func alarmWarnings(p *know.Pass, w *know.Warnings) {
+func alarmWarnings(p *know.Pass, w *warn.List) {
 	for _, m := range p.List.Members {
 		h := p.View.Health[m.ID]
 		if h.Known() && h.Value.NoSpace {
@@ -125,7 +126,7 @@ func alarmWarnings(p *know.Pass, w *know.Warnings) {
 }
 
 // machineWarnings warns about problems of this node's own machine.
-func machineWarnings(p *know.Pass, w *know.Warnings) {
+func machineWarnings(p *know.Pass, w *warn.List) {
 	if d := p.View.Data.Value; d.Configured != "" {
 		w.Add(problem.DataDir, say.File(d.Dir), say.File(d.Configured))
 	}
@@ -151,7 +152,7 @@ func machineWarnings(p *know.Pass, w *know.Warnings) {
 
 // templateWarnings warns if the image of the group's launch template is missing or old, or if
 // running instances still have an older version of the template.
-func templateWarnings(p *know.Pass, w *know.Warnings) {
+func templateWarnings(p *know.Pass, w *warn.List) {
 	g, t := p.View.Group.Value.OwnGroup(), p.View.Group.Value.Template
 	switch age := p.Now.Sub(t.Image.Created); {
 	case t.Image.Gone:
@@ -177,7 +178,7 @@ func templateWarnings(p *know.Pass, w *know.Warnings) {
 // retainedWarnings warns about instances that the group keeps running after their terminate hook
 // has expired. It warns only after the node has left etcd, because the node's agent must run until
 // then.
-func retainedWarnings(p *know.Pass, w *know.Warnings) {
+func retainedWarnings(p *know.Pass, w *warn.List) {
 	hook, _ := p.Hook(model.TransitionTerminating)
 	for _, i := range p.View.Group.Value.Instances {
 		if i.State.Retained() && hasNoMember(p, i) {
@@ -195,7 +196,7 @@ func hasNoMember(p *know.Pass, i model.GroupInstance) bool {
 
 // detachedWarnings warns if neither the group nor its tag lists an instance with a voter. New nodes
 // then cannot find the cluster.
-func detachedWarnings(p *know.Pass, w *know.Warnings) {
+func detachedWarnings(p *know.Pass, w *warn.List) {
 	var detached []string
 	for _, v := range model.VotersOf(p.List) {
 		if v.Instance == "" || slices.Contains(p.View.Group.Value.Fleet(), v.Instance) {
@@ -215,7 +216,7 @@ func detachedWarnings(p *know.Pass, w *know.Warnings) {
 // capacityWarning warns if the number of voters has differed from the desired capacity for 15
 // minutes (waits.CapacityAfter). If voters are missing and the group cannot launch instances, it warns
 // immediately.
-func capacityWarning(p *know.Pass, w *know.Warnings) {
+func capacityWarning(p *know.Pass, w *warn.List) {
 	since, voters, g := p.State.CapacitySince, len(p.List.Voters()), p.View.Group.Value
 	suspended := g.SuspendedGroup()
 	switch {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -12,7 +13,7 @@ import (
 
 // listWarnings warns if the agents disagree about their list or their cluster, or if a voter is not
 // on the list. Such a voter still counts for each quorum.
-func listWarnings(p *know.Pass, w *know.Warnings) {
+func listWarnings(p *know.Pass, w *warn.List) {
 	if !p.HasOwnFence() {
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -86,7 +87,7 @@ func otherAttempts(p *know.Pass) (all []otherAttempt) {
 }
 
 // WriteWarnings warns about the writes that keep failing, on this node or on another one.
-func WriteWarnings(p *know.Pass, w *know.Warnings) {
+func WriteWarnings(p *know.Pass, w *warn.List) {
 	check := func(write model.Write, a model.WriteAttempt) {
 		if a.Err != "" && a.CountsAt(p.Now) && a.Ended.Sub(a.Since) >= waits.WriteWarnAfter {
 			d := model.WriteDescriptions[write]

@@ -2,8 +2,8 @@
 // should do. It returns no action.
 //
 // situations.go has one ordered table of all that these lines can say. The first row whose condition is true
-// gives both lines, and nothing changes them afterwards. The other files have the conditions, causes and steps
-// by subject. A new situation needs one row there, and one case in ../../situation_cases_test.go.
+// gives both lines, and warnings.go continues that order with the warnings. The other files have the conditions
+// and the values by subject, and package problem has all words.
 //
 // A row can be asked more than once in a decision, and must give the same answer each time.
 //

@@ -12,19 +12,19 @@ import (
 )
 
 // Summarize returns the state of the cluster, its cause, and what an operator should do. It also returns the
-// situation that says so, and the tasks that observe what the advice needs.
-func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) (model.Summary, Situation, []model.Task) {
+// situation that says so, and the tasks that observe what the advice needs. The warnings are those that the
+// operator has not accepted.
+func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict, warnings []model.Warning) (model.Summary, Situation, []model.Task) {
 	a := newAdviser(p, verdicts)
 	own := a.ownView() // also lets the time of its waits run while another row comes first
 	a.fault = a.OwnFault(model.Summary{State: own.state, Voters: own.voters, Healthy: own.serving, Reason: own.reason})
 	a.faults = a.faultsByUrgency()
-	m := a.firstFrom(0)
+	m, row := a.withWarnings(*a.firstFrom(0), warnings)
 	s := model.Summary{
 		State: m.state, Since: stateSince(p, m.state), MayFail: m.mayFail,
 		Voters: m.voters, Healthy: max(0, m.serving-m.crashing), Desired: a.capacity.Desired,
 		Reason: m.reason, Cause: m.text.String(), Diagnosis: m.text, NextStep: m.step, Local: m.local, Fault: a.fault,
 	}
-	row := a.table[m.row]
 	if m.step.Kind != model.StepNothing {
 		s.Situation, s.Runbook = row.Name, row.RunbookOn(p.Config.Platform.Words)
 	}

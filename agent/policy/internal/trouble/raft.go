@@ -5,6 +5,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -59,8 +60,8 @@ func flaps(s *survey, n *node) finding {
 }
 
 // Warnings warns about the troubles of this decision, and about the events of the last hour.
-func Warnings(p *know.Pass, w *know.Warnings) {
-	warn := func(name model.Reason, cause say.Text) {
+func Warnings(p *know.Pass, w *warn.List) {
+	withSteps := func(name model.Reason, cause say.Text) {
 		w.AddAs(string(name), cause, p.Config.Advise(problem.ForSteps, model.Explain(name).Value()))
 	}
 	hasOwnSpaceWarning := p.View.Data.Value.LowSpace != ""
@@ -68,12 +69,12 @@ func Warnings(p *know.Pass, w *know.Warnings) {
 		isOwn := len(t.Nodes) == 1 && t.Nodes[0] == p.View.Self.Instance
 		isRepeated := t.Reason == model.WarnLowDiskSpace && isOwn && hasOwnSpaceWarning
 		if t.Warns && !isRepeated {
-			warn(t.Reason, t.Cause)
+			withSteps(t.Reason, t.Cause)
 		}
 	}
 	all := voters(p)
 	if count, losers := elections(all); count >= often {
-		warn(model.WarnLeaderFlapping, problem.LeaderFlapping.Cause.With(say.Nodes(losers), say.Count(count)))
+		withSteps(model.WarnLeaderFlapping, problem.LeaderFlapping.Cause.With(say.Nodes(losers), say.Count(count)))
 	}
 	var crashes []say.Statement
 	for i := range all {
