@@ -11,9 +11,8 @@ import (
 // leftToOwner are the reasons and alerts with a step that needs etcd's unit, or that lets the agents change the members.
 var leftToOwner = strings.Fields(`MemberUnclear AgentsUnreachable TagConflict ClonedDisk UnexpectedEtcd WrongEtcd DataDirUnavailable ClusterMissing
 	WitnessUnavailable StoreConflict OtherCluster SecondGroup PeerURLInUse MemberUnhealthy VotersUnhealthy Electing NoLeader QuorumLost Recovering
-	NoSpaceAlarm ForceElectionDisabled ForceElectionCooldown RestartingEtcd AttemptsExhausted DataDiffers Rejoining CorruptAlarm ChangeFailed
-	ChangeUnsafe ClusterUnconfirmed ClusterReplaced UnlistedVoter EtcdRestartsExhausted QuorumdDown
-	DataRepaired OutOfMemory CPUStarved OpenFiles PeerProxy EtcdFailing GatewayOpen`)
+	ForceElectionDisabled ForceElectionCooldown RestartingEtcd AttemptsExhausted Rejoining ChangeFailed
+	ChangeUnsafe ClusterUnconfirmed ClusterReplaced UnlistedVoter EtcdRestartsExhausted QuorumdDown`)
 
 // WithOwner returns the entries for a node whose etcd has an owner.
 func WithOwner(entries []Entry) []Entry {

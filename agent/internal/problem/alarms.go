@@ -4,7 +4,8 @@ import "github.com/quorumd/quorumd/agent/internal/say"
 
 // The voters have different data.
 var (
-	DataDiffers     = warning("DataDiffers", Fails, wrongData, "{text}[ ({error})]", nextStepInStatus)
+	DataDiffers = warning("DataDiffers", Fails, wrongData, "{text}[ ({error})]", nextStepInStatus).
+			withOwner("Run `quorumd verify`, which shows the state of each copy. If a majority agrees, replace the member whose data is wrong. If none does, remove no member yet: save each copy with `etcdctl --endpoints URL snapshot save FILE`, and choose the copy to keep. `quorumd explain EtcdHasOwner` has the steps to replace a member, and to restore a snapshot.")
 	CheckLastCopy   = decide("Check that {node} runs, because its copy can be the right one. If it is lost, continue with another copy, with the steps in", explain+"DataDiffers")
 	ChooseCopy      = decide("Remove no member. Save each copy with etcdctl snapshot save, and then choose one, with the steps in", explain+"DataDiffers")
 	NoRightData     = decide("No voter with the right data is left. Restore a backup, with the steps in", explain+"DataDiffers")
@@ -18,7 +19,8 @@ var (
 	ReplaceBadDisk  = decide(wrongTwice+"Replace its disk together with the instance", given).onStatic(decide(wrongTwice+"Replace its disk, with the steps in", explain+"DataRepaired"))
 
 	DataRepaired = warning("DataRepaired", 0, wrongData, "the data of {nodes} was wrong, and was replaced within the last week", decide("Check the disk and the memory there", "")).
-			explained("A node has replaced its member because the data was wrong, which points to a bad disk, bad memory or a bug in etcd. The warning stays for a week. If the data of that node goes wrong again in that time, the agent leaves the repair to an operator.", "Check the kernel's log and the disk on that node. The wrong data is in `/var/lib/etcd.archive`, or in `/var/lib/etcd/.archive` if etcd has its own disk. You can move it away. After a second fault, replace the machine, or only its disk: stop quorumd and then etcd, mount an empty disk in place of the old one, correct `/etc/fstab`, and start quorumd. The node then joins again. To keep the disk for now, run `quorumd rejoin` there (docs/data.md, A second repair).")
+			explained("A node has replaced its member because the data was wrong, which points to a bad disk, bad memory or a bug in etcd. The warning stays for a week. If the data of that node goes wrong again in that time, the agent leaves the repair to an operator.", "Check the kernel's log and the disk on that node. The wrong data is in `/var/lib/etcd.archive`, or in `/var/lib/etcd/.archive` if etcd has its own disk. You can move it away. After a second fault, replace the machine, or only its disk: stop quorumd and then etcd, mount an empty disk in place of the old one, correct `/etc/fstab`, and start quorumd. The node then joins again. To keep the disk for now, run `quorumd rejoin` there (docs/data.md, A second repair).").
+			withOwner("Check the kernel's log and the disk on that node. After a second fault, replace the machine or its disk: `quorumd explain EtcdHasOwner` has the steps.")
 )
 
 const (
@@ -35,9 +37,10 @@ const (
 
 // etcd has raised a CORRUPT alarm. No text says which member it names, because that can be one whose data is right.
 var (
-	CorruptAlarm = warning("CorruptAlarm", Fails, wrongData, alarmRaised+", and refuses writes[; the alarm can name a member whose data is right]", nextStepInStatus)
-	AlarmRaised  = CorruptAlarm.or(alarmRaised, wait("Wait, and remove no member: the agents compare the data of all voters"))
-	Compare      = run("Remove no member, and compare the data", "quorumd verify")
+	CorruptAlarm = warning("CorruptAlarm", Fails, wrongData, alarmRaised+", and refuses writes[; the alarm can name a member whose data is right]", nextStepInStatus).
+			withOwner("Do not remove the member that the alarm names. Run `quorumd status`, which names the member whose data differs from that of the majority, and replace that one: `quorumd explain EtcdHasOwner` has the steps.")
+	AlarmRaised = CorruptAlarm.or(alarmRaised, wait("Wait, and remove no member: the agents compare the data of all voters"))
+	Compare     = run("Remove no member, and compare the data", "quorumd verify")
 
 	AlarmAndDataDiffers = situation("AlarmAndDataDiffers", "DataDiffers", wrongData, alarmRaised+", and {text}", none)
 	AlarmDoesNotEnd     = situation("AlarmDoesNotEnd", "CorruptAlarm", wrongData, alarmRaised+", and the agent cannot end it[ ({error})]",
@@ -57,7 +60,8 @@ var (
 		decide("Compact etcd's history or delete keys, or raise the quota", "")).
 		explained("A member's database file has reached 80 % of that member's quota. At 100 %, etcd refuses all writes.", "Run `quorumd status`, which shows how much of the file is in use. If much of it is free, run `quorumd defrag --all`. Otherwise set `etcd.compaction`, delete keys, or raise `etcd.quota` (docs/operate.md, A full database).")
 	FreePages    = NearQuota.or(NearQuota.Cause, decide("To free the rest, run", defragAll))
-	NoSpaceAlarm = warning("NoSpaceAlarm", 0, databaseFull, "the database of member {id} ({node}) is full, so etcd refuses writes", nextStepInStatus)
+	NoSpaceAlarm = warning("NoSpaceAlarm", 0, databaseFull, "the database of member {id} ({node}) is full, so etcd refuses writes", nextStepInStatus).
+			withOwner("Run `quorumd status`, which names the next step. (1) Compact etcd's history with the command that it prints. (2) Run `quorumd defrag --all`. (3) If live data fills the quota, delete keys and compact again. Or raise `--quota-backend-bytes` on one node at a time: with kubeadm, in `etcd.yaml`. (4) If the quota cannot be read, run `etcdctl alarm disarm`.")
 
 	FullWithoutDetails = situation("FullWithoutDetails", "NoSpaceAlarm", databaseFull, full, decide("To see what the alarm waits for, run on {node}", status))
 	FullDefragFails    = situation("FullDefragFails", "NoSpaceAlarm", databaseFull, full+", and {node2} cannot be defragmented[: {error}]", decide("Correct this error on {node}, and the agents continue", ""))

@@ -34,17 +34,20 @@ var (
 	EtcdFrozen = situation("EtcdFrozen", "EtcdUnresponsive", starved, "etcd's process on {node} is frozen by SIGSTOP or by its control group", none)
 
 	OutOfMemory = warning("OutOfMemory", Lasting, starved, "etcd on {node} runs out of memory[ at its unit's limit of {size}], and the kernel kills it", addMemory).
-			explained("The kernel kills etcd for lack of memory, or etcd waits for memory for a quarter of the time.", "Run `systemctl show -p MemoryMax -p MemoryHigh etcd-member` on that node, and raise a limit that is set. Otherwise give the machine more memory, or stop other programs (docs/runbook.md, etcd lacks memory or processor time).")
+			explained("The kernel kills etcd for lack of memory, or etcd waits for memory for a quarter of the time.", "Run `systemctl show -p MemoryMax -p MemoryHigh etcd-member` on that node, and raise a limit that is set. Otherwise give the machine more memory, or stop other programs (docs/runbook.md, etcd lacks memory or processor time).").
+			withOwner("Raise a limit that etcd's owner sets for memory: with kubeadm, `resources` in `etcd.yaml`. Otherwise give the machine more memory, or stop other programs (docs/runbook.md, etcd lacks memory or processor time).")
 	MemoryShort   = situation("MemoryShort", "OutOfMemory", starved, "etcd on {node} is short of memory[ at its unit's limit of {size}], and waits for it", addMemory)
 	addMemory     = stepsIn("Give {node} more memory, or stop other programs there", "OutOfMemory")
 	KilledAtLimit = OutOfMemory.or(OutOfMemory.Cause, raiseMemory)
 	ShortAtLimit  = MemoryShort.or(MemoryShort.Cause, raiseMemory)
-	raiseMemory   = stepsIn("Raise MemoryMax= and MemoryHigh= of etcd's unit on {node}", "OutOfMemory")
+	raiseMemory   = stepsIn("Raise MemoryMax= and MemoryHigh= of etcd's unit on {node}", "OutOfMemory").withOwner(stepsIn("Raise etcd's limit of memory on {node}", "OutOfMemory"))
 
 	CPUStarved = warning("CPUStarved", Lasting, starved, "etcd on {node} gets too little CPU time, because the processors are busy",
 		stepsIn("Stop other programs that use the processors of {node}, or give it more", "CPUStarved")).
-		explained("A CPU quota stops etcd for a quarter of the time, or etcd waits much longer for a processor than the other members do.", "Run `systemctl show -p CPUQuotaPerSecUSec etcd-member` on that node, and raise a quota that is set. Otherwise look for other programs with `top` (docs/runbook.md, etcd lacks memory or processor time).")
-	CPUThrottled = CPUStarved.or("etcd on {node} gets too little CPU time, because a CPU quota throttles it", stepsIn("Raise or remove CPUQuota= of etcd's unit on {node}", "CPUStarved"))
+		explained("A CPU quota stops etcd for a quarter of the time, or etcd waits much longer for a processor than the other members do.", "Run `systemctl show -p CPUQuotaPerSecUSec etcd-member` on that node, and raise a quota that is set. Otherwise look for other programs with `top` (docs/runbook.md, etcd lacks memory or processor time).").
+		withOwner("Raise a limit that etcd's owner sets for the processors: with kubeadm, `resources` in `etcd.yaml`. Otherwise look for other programs with `top` (docs/runbook.md, etcd lacks memory or processor time).")
+	CPUThrottled = CPUStarved.or("etcd on {node} gets too little CPU time, because a CPU quota throttles it",
+		stepsIn("Raise or remove CPUQuota= of etcd's unit on {node}", "CPUStarved").withOwner(stepsIn("Raise or remove etcd's limit of CPU time on {node}", "CPUStarved")))
 
 	FilesDamaged = situation("FilesDamaged", "EtcdFailing", noStart, "etcd on {node} fails, because its files are damaged",
 		decide("Check the disk of {node}. Then archive the damaged files, and join again. Run on {node}", rejoin))
@@ -90,8 +93,10 @@ func toStart(do say.Phrase) *Problem {
 // Clients or members cannot connect.
 var (
 	OpenFiles = warning("OpenFiles", Lasting, noConnections, "etcd on {node} is near its limit of {count} open files, at which it accepts no new connections",
-		stepsIn("Find the client that keeps many connections to {node}, or raise LimitNOFILE= of etcd's unit", "OpenFiles")).
-		explained("etcd has used nine tenths of the open files that it gives to clients. Each connection is one. At the limit, no new client can connect.", "Run `ss -tn 'sport = :2379'` on that node to find the client with most connections, and restart it. If the clients need that many, raise `LimitNOFILE=` of etcd's unit (docs/runbook.md, No new client can connect).")
+		stepsIn("Find the client that keeps many connections to {node}, or raise LimitNOFILE= of etcd's unit", "OpenFiles").
+			withOwner(stepsIn("Find the client that keeps many connections to {node}, or raise etcd's limit", "OpenFiles"))).
+		explained("etcd has used nine tenths of the open files that it gives to clients. Each connection is one. At the limit, no new client can connect.", "Run `ss -tn 'sport = :2379'` on that node to find the client with most connections, and restart it. If the clients need that many, raise `LimitNOFILE=` of etcd's unit (docs/runbook.md, No new client can connect).").
+		withOwner("Run `ss -tn 'sport = :2379'` on that node to find the client with most connections, and restart it. If the clients need that many, raise the limit of open files: with kubeadm, `LimitNOFILE=` of the container runtime (docs/runbook.md, No new client can connect).")
 	NoFilesLeft      = OpenFiles.or("etcd on {node} accepts no new connections, because it has reached its limit of {count} open files", OpenFiles.Step)
 	NoNewConnections = warning("NoNewConnections", Lasting, noConnections, "etcd on {node} accepts no new connections, although the old ones work",
 		stepsIn("The cause is unknown. Check the firewall of {node}, its connections and etcd's log", "NoNewConnections")).

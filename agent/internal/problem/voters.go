@@ -167,7 +167,8 @@ var (
 	LinkAlsoFails      = situation("LinkAlsoFails", "", memberDown, "", none)
 
 	PeerProxy = warning("PeerProxy", 0, badNetwork, "etcd on {this node} does not reach all members, and "+Proxy, decide(exemptPeers, "")).
-			explained("etcd on this node does not reach another member, and a variable such as `HTTPS_PROXY` sends that connection to a proxy. The variable can come from etcd's unit, or from systemd's environment for all units. The agents use no proxy between the nodes, so they can still reach each other.", "Add the hosts or the network of all members to `NO_PROXY` in etcd's unit on each node. Then run `systemctl daemon-reload`, and restart etcd on one node at a time (docs/runbook.md, The network is faulty). If the members need the proxy, check that it allows their peer port.")
+			explained("etcd on this node does not reach another member, and a variable such as `HTTPS_PROXY` sends that connection to a proxy. The variable can come from etcd's unit, or from systemd's environment for all units. The agents use no proxy between the nodes, so they can still reach each other.", "Add the hosts or the network of all members to `NO_PROXY` in etcd's unit on each node. Then run `systemctl daemon-reload`, and restart etcd on one node at a time (docs/runbook.md, The network is faulty). If the members need the proxy, check that it allows their peer port.").
+			withOwner("Add the hosts or the network of all members to `NO_PROXY` in etcd's environment on each node: with kubeadm, `env` in `etcd.yaml`. Change one node at a time, because that restarts etcd. If the members need the proxy, check that it allows their peer port.")
 	BypassProxy = decide("On {this node}, "+Proxy+". "+exemptPeers+". For details, run", explain+"PeerProxy")
 
 	nextStepInStatus = decide("For the next step, run", status)
