@@ -10,6 +10,7 @@ import (
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/smallfile"
@@ -33,7 +34,7 @@ func (n *node) clusterName(ctx context.Context, aws *lifecycle.Client, id model.
 		return name, nil
 	}
 	what, read := n.nameSource(aws)
-	found, err := await(ctx, n, need{what, model.GroupUnavailable, correctError}, read)
+	found, err := await(ctx, n, need{what, model.GroupUnavailable, advise(problem.CorrectStartError)}, read)
 	if err != nil {
 		return "", err
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
@@ -31,7 +32,7 @@ func checkNode(ctx context.Context, cfg config.Config, p platform, o platformOpt
 		case !refused:
 			return nil
 		case e.Reason == model.NodeRenamed:
-			return refusal{e.Reason, e.Cause, model.Decide("Correct the section platform of quorumd.yaml, and restart the agent. To make the change on purpose, see", model.Explain(e.Reason))}
+			return refusal{e.Reason, e.Cause, advise(problem.CorrectName)}
 		case cfg.Etcd.HasOwner(): // the owner decides on which machine the member may start
 			return nil
 		}
@@ -42,11 +43,10 @@ func checkNode(ctx context.Context, cfg config.Config, p platform, o platformOpt
 // stepAfterMove offers a new member only while the others have a quorum. After a move of all machines, each
 // node gives this advice, and the cluster needs their data.
 func stepAfterMove(othersHaveQuorum bool) model.NextStep {
-	do := "Keep etcd's data, because the cluster can need it. "
 	if othersHaveQuorum {
-		do = "The other members have a quorum. If the disk can be an old copy, join as a new member (docs/static.md, Move a machine or replace its board). "
+		return advise(problem.ReplaceMovedData, model.CmdForgetMachine.With().Value())
 	}
-	return model.Decide(do+"If you have moved the disk itself, or replaced the board, run on this node", model.CmdForgetMachine.With())
+	return advise(problem.KeepMovedData, model.CmdForgetMachine.With().Value())
 }
 
 // othersHaveQuorum asks the agents of the other listed nodes. It returns false if that is unknown.

@@ -13,6 +13,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/doctor"
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/record"
@@ -166,7 +168,7 @@ func (k *portKeeper) checkOpened(etcd etcdListens) error {
 
 func portRefusal(p config.Port, cause string) refusal {
 	return refusal{model.PortInUse, fmt.Sprintf("the agent does not open %s (%s), because %s", p.Address, p.Key, cause),
-		model.Decide("Restart etcd with another port, or "+p.Remedy()+". Then run", model.CmdRestartUnit.With("quorumd"))}
+		advise(problem.MoveEtcdsPort, say.Detail(p.Remedy()))}
 }
 
 // portFindings returns what quorumd doctor says about the ports that the agent has left to etcd.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/sleep"
@@ -23,16 +24,15 @@ type need struct {
 }
 
 var (
-	needList = need{"the list of nodes", model.ListUnavailable,
-		model.Decide("Correct DNS, or correct the section platform of quorumd.yaml and restart the agent. For details, run", model.Explain(model.ListUnavailable))}
-	needMetadata = need{"instance metadata", model.MetadataUnavailable,
-		model.Decide("If this lasts, check the way to instance metadata. Outside AWS, set platform.kind in quorumd.yaml. For details, run", model.Explain(model.MetadataUnavailable))}
-	needCertificates = need{what: "its first certificates", step: correctError}
-	needPort         = need{"its port", model.PortInUse, model.Decide("Stop the program that uses the port, or choose another one. For details, run", model.Explain(model.PortInUse))}
-	needOperator     = need{what: "an operator", step: correctError}
-
-	correctError = model.Decide("If this lasts, correct that error. The agent then continues. To check this node, run", model.CmdDoctor.With())
+	needList         = need{"the list of nodes", model.ListUnavailable, advise(problem.CorrectList)}
+	needMetadata     = need{"instance metadata", model.MetadataUnavailable, advise(problem.ReachMetadata)}
+	needCertificates = need{what: "its first certificates", step: advise(problem.CorrectStartError)}
+	needPort         = need{"its port", model.PortInUse, advise(problem.FreePort)}
+	needOperator     = need{what: "an operator", step: advise(problem.CorrectStartError)}
 )
+
+// advise returns a step that is the same on all platforms.
+var advise = model.Config{}.Advise
 
 // refusal is an error with its own two lines, because only an operator can end it.
 type refusal struct {
@@ -67,10 +67,11 @@ const (
 
 // headline returns the first two lines of quorumd status before the first decision.
 func (n *node) headline() peer.Cluster {
-	lines := refusal{cause: agentStarts, step: model.Decide("Find out why the start takes so long", model.CmdJournal.With("quorumd"))}
+	lines := refusal{cause: agentStarts, step: advise(problem.StartStalls)}
 	switch w, end := n.waitingFor.Load(), n.started.Add(startsWithin); {
 	case w == nil && time.Now().Before(end):
-		lines.step = model.Wait("Wait, because the agent has not made a decision yet", end)
+		lines.step = advise(problem.AwaitFirstDecision)
+		lines.step.Until = end
 	case w != nil && !errors.As(w.err, &lines):
 		lines = refusal{w.reason, w.String(), w.step}
 	}

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 )
 
 // Volume identifies the disk, or the disks, on which etcd's data is stored.
@@ -55,13 +58,13 @@ func haveCommonDisk(a, b string) bool {
 func (r Record) NotMounted(d Data) string {
 	switch {
 	case d.Unmounted != "" && d.Mount == "":
-		return fmt.Sprintf("etcd's data is behind %s, which is not mounted: mount it; if you have moved the data on purpose, run: quorumd explain %s", d.Unmounted, AwaitMount)
+		return problem.NotMounted.With(say.File(d.Unmounted)).String()
 	case !d.Empty && !r.Replaced(d):
 		return ""
 	case d.Mount != "":
 		return fmt.Sprintf("%s is not active: %s", d.Mount, unitStatusCommand(d.Mount))
 	case d.Volume.Shared && !r.Volume.Shared && r.Replaced(d):
-		return fmt.Sprintf("etcd's data is on %s, which is not mounted: mount it; if the volume is lost, run: quorumd explain %s", r.Volume, AwaitMount)
+		return problem.VolumeNotMounted.With(say.Name(r.Volume.String())).String()
 	}
 	return ""
 }

@@ -47,6 +47,9 @@ var (
 
 const (
 	readAgentLog = "To read the agent's log, run on {this node}"
+	// These are details of a verdict.
+	VolumeNotMounted say.Phrase = "etcd's data is on {name}, which is not mounted: mount it; if the volume is lost, run: " + explain + "AwaitMount"
+	NotMounted       say.Phrase = "etcd's data is behind {file}, which is not mounted: mount it; if you have moved the data on purpose, run: " + explain + "AwaitMount"
 	// UnknownFiles takes the place of the path of etcd's files.
 	UnknownFiles = "the directory member out of etcd's data directory"
 )
