@@ -1,7 +1,6 @@
 package model
 
 import (
-	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
@@ -115,8 +114,6 @@ func (s Summary) Line() say.Text {
 		line = problem.AtRisk
 	case s.State == ClusterDown && s.Cause == "":
 		line = problem.NoWrites
-	case s.State == ClusterDown && strings.HasSuffix(s.Cause, ": "): // the error after it is empty
-		line, cause = problem.NoWritesFor, say.Detail(strings.TrimSuffix(s.Cause, ": "))
 	case s.State == ClusterDown:
 		line = problem.NoWritesFor
 	}

@@ -3,6 +3,7 @@ package election
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/waits"
@@ -15,7 +16,8 @@ import (
 // the node recovers the cluster. Otherwise the agents restart etcd, if a majority of them agrees.
 func Decide(p *know.Pass) model.Verdict {
 	if ver, ok := recovery.Decide(p); ok {
-		ver.Recovery.Text, ver.Recovery.Fails = cmp.Or(ver.Recovery.Text, ver.Detail), needsOperator(p, ver)
+		detail := strings.TrimSuffix(ver.Detail, ": ") // it can end with an error, which can be empty
+		ver.Recovery.Text, ver.Recovery.Fails = cmp.Or(ver.Recovery.Text, detail), needsOperator(p, ver)
 		return ver
 	}
 	f, e := p.Diagnosis, OwnAttempt(p)
