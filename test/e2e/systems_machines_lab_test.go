@@ -30,7 +30,7 @@ type ownMachines struct {
 	edits []string
 }
 
-const machinesPage = "machines.md"
+const machinesPage, nodesPage, upgradePage = "machines.md", "nodes.md", "upgrade.md"
 
 func newOwnMachines(t *testing.T, system *distros.System) *ownMachines {
 	o := &ownMachines{staticCluster: &staticCluster{t: t, unit: etcdUnit}, system: system}
@@ -122,7 +122,13 @@ func (o *ownMachines) typed(page, text string) string {
 // types runs a block of docs/machines.md on the operator's computer.
 func (o *ownMachines) types(text string) string {
 	o.t.Helper()
-	out := o.computer.run(o.typed(machinesPage, text))
+	return o.typesFrom(machinesPage, text)
+}
+
+// typesFrom is like types, for any page.
+func (o *ownMachines) typesFrom(page, text string) string {
+	o.t.Helper()
+	out := o.computer.run(o.typed(page, text))
 	o.t.Log(out)
 	o.said(out)
 	return out

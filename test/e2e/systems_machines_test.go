@@ -96,14 +96,14 @@ func (o *ownMachines) useCluster() {
 	o.types(installAll)
 	o.computer.run("echo 'log: {level: debug}' >>/root/etcd/quorumd.yaml")
 	o.computer.run(`sed -i 's/$/\r/' /root/etcd/ca.pem`) // it is still the same CA
-	o.types("quorumd init etcd --update")
+	o.typesFrom(upgradePage, "quorumd init etcd --update")
 	o.types(installAll)
 	o.awaitHealthy()
 	if after := o.etcdRuns(); after != before {
 		o.t.Errorf("the script has restarted etcd: its runs were %s, and are %s", before, after)
 	}
 	o.all[2].await("journalctl --unit quorumd --priority debug..debug --quiet | grep -m1 .")
-	o.types(restartAll)
+	o.typesFrom(upgradePage, restartAll)
 	o.all[2].run("quorumd restart")
 	o.awaitHealthy()
 
@@ -149,7 +149,7 @@ func (o *ownMachines) checkSettings() {
 	o.show(a)
 }
 
-// restore follows docs/backups.md. The backup must have each write of a stopped writer.
+// restore follows docs/restore.md. The backup must have each write of a stopped writer.
 func (o *ownMachines) restore(writer *fleetcheck.Writer) {
 	o.t.Log("a backup is restored")
 	a, others := o.all[0], o.all[1:]
@@ -273,14 +273,14 @@ func (o *ownMachines) usePrivateS3() {
 	o.must(o.internet.S3.AddBucket(o.t.Context(), "backups"))
 	o.computer.run("printf '%s\\n' AWS_ACCESS_KEY_ID=key AWS_SECRET_ACCESS_KEY=secret AWS_ENDPOINT_URL_S3=https://" + distros.PrivateS3 + " >>/root/etcd/agent.env")
 	o.computer.run("cd /root; cp etcd/quorumd.yaml local.yaml; sed -i 's,file://.*,s3://backups/etcd,' etcd/quorumd.yaml")
-	o.types("quorumd init etcd --update")
+	o.typesFrom(upgradePage, "quorumd init etcd --update")
 	o.types(installAll)
 	a := o.all[0]
 	a.await("quorumd backup now 2>&1 | grep 'set AWS_CA_BUNDLE'")
 	a.refuses("quorumd backup list", "set AWS_CA_BUNDLE")
 	o.must(o.computer.WriteFile("/root/etcd/files/s3-ca.pem", o.internet.PrivateCA.PEM, 0o644))
 	o.computer.run("echo AWS_CA_BUNDLE=/etc/quorumd/s3-ca.pem >>/root/etcd/agent.env")
-	o.types("quorumd init etcd --update")
+	o.typesFrom(upgradePage, "quorumd init etcd --update")
 	o.types(installAll)
 	a.await("quorumd backup now")
 	o.all[1].run("quorumd backup verify")
@@ -295,16 +295,16 @@ func (o *ownMachines) changeMachines() {
 
 	o.t.Log("a machine is added")
 	o.addMachine(4)
-	o.types("etcd-c=10.0.0.3,etcd-d=10.0.0.4")
+	o.typesFrom(nodesPage, "etcd-c=10.0.0.3,etcd-d=10.0.0.4")
 	o.awaitHealthy()
 
 	o.t.Log("a machine is replaced by one with another address")
 	o.all[2].PowerOff()
 	o.all = slices.Delete(o.all, 2, 3)
 	o.addMachine(5)
-	o.types("etcd-e=10.0.0.5")
+	o.typesFrom(nodesPage, "etcd-e=10.0.0.5")
 	o.all[0].await("quorumd status | grep '^do:.*quorumd remove etcd-c'")
-	o.types("sudo quorumd remove")
+	o.typesFrom(nodesPage, "sudo quorumd remove")
 	o.awaitHealthy()
 
 	o.t.Log("a machine is replaced by one with the same address")

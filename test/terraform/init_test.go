@@ -149,7 +149,7 @@ func TestInitTerraform(t *testing.T) {
 	r.sh(t, "terraform -chdir=etcd plan -detailed-exitcode")
 
 	// The size changes first, because moto cannot launch instances from a template's second version.
-	update := m.command(t, production, "bin/quorumd init etcd --update") + "\n" + apply
+	update := m.command(t, nodesPage, "bin/quorumd init etcd --update") + "\n" + apply
 	refreshing, nodes := r.withMembers(t)
 	refreshing.sh(t, update)
 	nodes.check(t, "11111", 0)
@@ -200,7 +200,7 @@ func TestInitCloudFormation(t *testing.T) {
 
 	r.write(t, "etcd/quorumd.yaml", string(r.read(t, "etcd/quorumd.yaml"))+"log: {level: debug}\n")
 	r.fails(t, deploy, 2, "has changed")
-	r.sh(t, m.command(t, production, "bin/quorumd init etcd --update")+"\n"+touch+deploy)
+	r.sh(t, m.command(t, nodesPage, "bin/quorumd init etcd --update")+"\n"+touch+deploy)
 	if size := c.group(t).Capacity; size != 5 {
 		t.Errorf("the new group has the size %d, want 5", size)
 	}

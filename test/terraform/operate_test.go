@@ -11,10 +11,10 @@ import (
 	"github.com/quorumd/quorumd/test/world/fakeaws"
 )
 
-const operate = "docs/operate.md"
+const nodesPage = "docs/nodes.md"
 
-// TestUpdateOfRelease deploys the Terraform file of release 375d826c, and follows docs/upgrade.md. The
-// new file must change the stack in place. It then repairs a tainted group, as docs/install.md says.
+// TestUpdateOfRelease deploys the Terraform file of release 375d826c, and follows docs/install.md. The
+// new file must change the stack in place. It then repairs a tainted group, as that page says.
 func TestUpdateOfRelease(t *testing.T) {
 	const golden = "cloud-config/testdata/terraform-configured.tf"
 	file := func(commit string) string {
@@ -51,9 +51,9 @@ func TestRefreshOfManual(t *testing.T) {
 	server := httptest.NewServer(cloud.Handler())
 	defer server.Close()
 	r.env = []string{"AWS_ENDPOINT_URL_AUTO_SCALING=" + server.URL}
-	r.sh(t, m.command(t, operate, "aws autoscaling start-instance-refresh"))
+	r.sh(t, m.command(t, nodesPage, "aws autoscaling start-instance-refresh"))
 	// The emulator has no delays, so the refresh ends with the request.
-	if out := r.sh(t, m.command(t, operate, "aws autoscaling describe-instance-refreshes")); out != "Successful\n" {
+	if out := r.sh(t, m.command(t, nodesPage, "aws autoscaling describe-instance-refreshes")); out != "Successful\n" {
 		t.Errorf("the status of the refresh is %q, want Successful", out)
 	}
 }
