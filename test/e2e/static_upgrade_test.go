@@ -10,7 +10,7 @@ import (
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
-// TestStaticUpgrade lets quorumd init --nodes of a release make a cluster, and upgrades it as docs/machines.md
+// TestStaticUpgrade lets quorumd init --nodes of a release make a cluster, and upgrades it as docs/upgrade.md
 // says. An application with a certificate of that release writes all the time.
 func TestStaticUpgrade(t *testing.T) {
 	for _, release := range []string{"ad2f8617"} {

@@ -169,7 +169,7 @@ func (o *ownMachines) upgradeOnOldEntries() {
 	}
 	before := strings.Count(read(etcdUnit), "panic")
 	o.update(o.offerVersion("3.7"))
-	o.types(restartAll)
+	o.typesFrom(upgradePage, restartAll)
 	o.wantVersion("3.7")
 	if strings.Count(read(etcdUnit), "panic") != before {
 		o.t.Error("etcd has panicked")
@@ -199,7 +199,7 @@ func (o *ownMachines) setRefusedValue() {
 	o.computer.run("echo 'etcd.environment: {ETCD_LOG_FORMAT: none}' >>/root/etcd/quorumd.yaml")
 	o.update("")
 	before := strings.Fields(o.etcdRuns())
-	o.computer.refuses(o.typed(machinesPage, restartAll), "etcd has failed with ETCD_LOG_FORMAT")
+	o.computer.refuses(o.typed(upgradePage, restartAll), "etcd has failed with ETCD_LOG_FORMAT")
 	o.awaitFallback("ETCD_LOG_FORMAT")
 	o.all[0].await("quorumd lock status | grep 'slots 1, free'")
 	if n := o.restartedSince(before); n != 1 {
@@ -217,7 +217,7 @@ func (o *ownMachines) setValue() {
 	o.update("")
 	o.all[0].run("quorumd lock acquire --reason update --wait 30m && systemctl restart etcd-member && quorumd lock release")
 	before := strings.Fields(o.etcdRuns())
-	if out := o.types(restartAll); !strings.Contains(out, "etcd-a: nothing to apply") || o.restartedSince(before) != 2 {
+	if out := o.typesFrom(upgradePage, restartAll); !strings.Contains(out, "etcd-a: nothing to apply") || o.restartedSince(before) != 2 {
 		o.t.Errorf("%d members have restarted, want only etcd-b and etcd-c", o.restartedSince(before))
 	}
 	for _, m := range o.all {
