@@ -140,7 +140,7 @@ func (a *applications) restoreForPatroni(ctx context.Context, moment time.Time) 
 	onOthers := func(text string, replace ...string) {
 		for _, inst := range a.Instances() {
 			if inst.ID != id {
-				a.typed(ctx, a.Host(inst.ID), "clients.md", text, replace...)
+				a.typed(ctx, a.Host(inst.ID), "restore.md", text, replace...)
 			}
 		}
 	}
