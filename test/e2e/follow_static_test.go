@@ -25,7 +25,7 @@ func TestAdviceOnStatic(t *testing.T) {
 	startEtcd(all, "QUOTA_BACKEND_BYTES=16777216", "LISTEN_METRICS_URLS=http://0.0.0.0:2381")
 	adopt(all, "force_election: {enabled: false}")
 	for _, m := range all {
-		m.run("sed -i /^ETCD_INITIAL_CLUSTER/d /etc/default/etcd") // docs/static.md demands this, so that a node can join again
+		m.run("sed -i /^ETCD_INITIAL_CLUSTER/d /etc/default/etcd") // docs/take-over.md demands this, so that a node can join again
 	}
 	for _, step := range []struct {
 		name string

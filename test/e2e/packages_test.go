@@ -218,7 +218,7 @@ func TestByHand(t *testing.T) {
 		f.must(h.WriteFile("/etc/flatcar/update.conf", []byte("REBOOT_STRATEGY=off\n"), 0o644))
 		f.keepsEtcd(ctx, h, func() {
 			f.must(installSteps(ctx, h, newDir, byHand, "install -D bin/quorumd"))
-			for _, text := range []string{"systemctl list-units '*etcd*'", "from-locksmith", "config check", "enable --now"} {
+			for _, text := range []string{"systemctl list-units '*etcd*'", "from-locksmith", "config check quorumd.yaml", "enable --now quorumd quorumd-shutdown"} {
 				f.follow(ctx, h, newDir, "take-over.md", text)
 			}
 			f.awaitConflict(ctx, h, "locksmithd.service", true)

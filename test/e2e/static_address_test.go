@@ -20,7 +20,7 @@ func TestStaticNewAddress(t *testing.T) {
 	s.installPackage()
 	s.onAll("nodes: [etcd-a", "systemctl enable --now quorumd")
 	for _, m := range s.all {
-		m.await(s.commands("grep 'member .* adopted'"))
+		m.await(s.commands(takeOverPage, "grep 'member .* adopted'"))
 	}
 	s.installGuard()
 	s.awaitHealthy()
@@ -64,9 +64,9 @@ func (s *staticCluster) move(m *plainMachine, from, to string) {
 	addresses := strings.NewReplacer("10.77.0.122", to, "10.77.0.12", from) // the manual's, after s.commands
 	s.follow(m, "sudo systemctl stop quorumd\n       sudo systemctl stop etcd")
 	m.run(fmt.Sprintf("ip addr del %s/%d dev eth0; ip addr add %s/%[2]d dev eth0", from, systemdlab.Subnet.Bits(), to))
-	m.run(addresses.Replace(s.commands("/g' /etc/default/etcd")))
+	m.run(addresses.Replace(s.commands(staticPage, "/g' /etc/default/etcd")))
 	for _, o := range s.all {
-		o.run(addresses.Replace(s.commands("/g' /etc/quorumd/quorumd.yaml")))
+		o.run(addresses.Replace(s.commands(staticPage, "/g' /etc/quorumd/quorumd.yaml")))
 	}
 }
 

@@ -17,8 +17,8 @@ import (
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
-// TestStatic follows docs/static.md on three hosts with Debian's unit for etcd. There is no emulated
-// AWS, and each connection to the address of instance metadata fails the test.
+// TestStatic follows docs/take-over.md and docs/static.md on three hosts with Debian's unit for etcd. There is no
+// emulated AWS, and each connection to the address of instance metadata fails the test.
 func TestStatic(t *testing.T) {
 	s := startStatic(t)
 	a, b, c := s.all[0], s.all[1], s.all[2]
@@ -29,7 +29,7 @@ func TestStatic(t *testing.T) {
 	s.installPackage()
 	s.onAll("nodes: [etcd-a", "systemctl enable --now quorumd")
 	for _, m := range s.all {
-		m.await(s.commands("grep 'member .* adopted'"))
+		m.await(s.commands(takeOverPage, "grep 'member .* adopted'"))
 	}
 	s.installGuard()
 	s.awaitHealthy()
@@ -73,7 +73,7 @@ func TestStatic(t *testing.T) {
 	t.Log("back up, and restore while one machine is off")
 	writer.Stop()
 	s.check(writer)
-	name := regexp.MustCompile(`snapshots/\S+`).FindString(a.run(s.commands("quorumd backup now")))
+	name := regexp.MustCompile(`snapshots/\S+`).FindString(a.run(s.commands(staticPage, "quorumd backup now")))
 	a.await("etcdctl put after-the-backup yes")
 	a.refuses("quorumd restore --yes "+name, "is healthy")
 	s.must(c.Shutdown(t.Context()))
@@ -163,11 +163,13 @@ func startStatic(t *testing.T) *staticCluster {
 	return s
 }
 
-// commands returns a block of the page as a script. The only change is the network of the addresses.
+const takeOverPage, staticPage = "take-over.md", "static.md"
+
+// commands returns a block of a page as a script. The only change is the network of the addresses.
 // A block with a configuration becomes the command that writes it.
-func (s *staticCluster) commands(text string) string {
+func (s *staticCluster) commands(page, text string) string {
 	s.t.Helper()
-	block, err := documented("static.md", text)
+	block, err := documented(page, text)
 	s.must(err)
 	block = regexp.MustCompile(`(?m)^ {4}( {3})?`).ReplaceAllString(strings.ReplaceAll(block, "10.0.0.", "10.77.0.1"), "")
 	if strings.HasPrefix(block, "cluster:") {
@@ -176,17 +178,18 @@ func (s *staticCluster) commands(text string) string {
 	return shellHead + "cd /srv/release\n" + block
 }
 
+// follow runs a block of docs/static.md on one machine.
 func (s *staticCluster) follow(m *plainMachine, text string) {
 	s.t.Helper()
-	s.said(m.run(s.commands(text)))
+	s.said(m.run(s.commands(staticPage, text)))
 }
 
-// onAll runs each block of the page on all machines before the next block.
+// onAll runs each block of docs/take-over.md on all machines before the next block.
 func (s *staticCluster) onAll(texts ...string) {
 	s.t.Helper()
 	for _, text := range texts {
 		for _, m := range s.all {
-			s.follow(m, text)
+			s.said(m.run(s.commands(takeOverPage, text)))
 		}
 	}
 }

@@ -35,7 +35,7 @@ func (s *staticCluster) takeOver(config string) {
 	}
 	s.onAll("systemctl enable --now quorumd")
 	for _, m := range s.all {
-		m.await(s.commands("grep 'member .* adopted'"))
+		m.await(s.commands(takeOverPage, "grep 'member .* adopted'"))
 	}
 }
 
