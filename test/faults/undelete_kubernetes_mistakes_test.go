@@ -58,7 +58,7 @@ func setPassword(namespace, password string) string {
 
 // kubernetesSteps is like manualSteps, but keeps the further lines of a command.
 func kubernetesSteps() []string {
-	_, page, _ := strings.Cut(string(get(os.ReadFile("../../docs/continuous-backups.md"))), "# Kubernetes\n")
+	_, page, _ := strings.Cut(string(get(os.ReadFile("../../docs/undo.md"))), "# A namespace\n")
 	page, _, _ = strings.Cut(page, "\n#")
 	commands := regexp.MustCompile(`(?m)^ {7}(?:quorumd|kubectl|systemctl) .*(?:\n {9}.*)*`).FindAllString(page, -1)
 	for i := range commands {

@@ -20,9 +20,9 @@ import (
 // manualCommand matches a command in a numbered step of the manual, but not the sample of its output.
 var manualCommand = regexp.MustCompile(`(?m)^ {7}((?:quorumd|kubectl|systemctl) .*)$`)
 
-// manualSteps returns the commands below a heading of the page about continuous backups.
+// manualSteps returns the commands below a heading of docs/undo.md.
 func manualSteps(heading string) (commands []string) {
-	_, page, _ := strings.Cut(string(get(os.ReadFile("../../docs/continuous-backups.md"))), "# "+heading+"\n")
+	_, page, _ := strings.Cut(string(get(os.ReadFile("../../docs/undo.md"))), "# "+heading+"\n")
 	page, _, _ = strings.Cut(page, "\n#")
 	for _, m := range manualCommand.FindAllStringSubmatch(page, -1) {
 		commands = append(commands, m[1])
