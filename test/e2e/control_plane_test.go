@@ -70,7 +70,13 @@ var firstIndent = regexp.MustCompile(`\A *`)
 // block returns the commands of docs/kubernetes.md that contain a text, after it has replaced pairs of texts.
 func (c controlPlane) block(text string, replace ...string) string {
 	c.t.Helper()
-	block, err := documented("kubernetes.md", text)
+	return c.blockOf("kubernetes.md", text, replace...)
+}
+
+// blockOf is like block, for any page.
+func (c controlPlane) blockOf(page, text string, replace ...string) string {
+	c.t.Helper()
+	block, err := documented(page, text)
 	c.must(err)
 	block = strings.ReplaceAll("\n"+block, "\n"+firstIndent.FindString(block), "\n")
 	return "cd " + c.dir + strings.NewReplacer(append(replace, "10.0.0.", "10.77.0.1")...).Replace(block)

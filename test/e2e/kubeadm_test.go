@@ -145,7 +145,7 @@ func (c controlPlane) undelete() {
 	was, moment := first.run(uid), first.run("sleep 1; date -u +%FT%TZ") // the time has only whole seconds
 	c.awaitLog(c.revision("before-the-delete"))
 	first.run("kubectl delete configmap settings")
-	c.types(uploader, "backup undelete", "--time 10m", "--yes --time "+moment)
+	c.said(uploader.run(c.blockOf("undo.md", "default/settings", "--time 10m", "--yes --time "+moment)))
 	if is := first.run(uid); is != was {
 		c.t.Errorf("the uid is %s, want %s", is, was)
 	}
