@@ -10,7 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// TestRestore deletes the data of two of three nodes, and follows the steps of docs/backups.md to
+// TestRestore deletes the data of two of three nodes, and follows the steps of docs/restore.md to
 // restore a snapshot.
 func TestRestore(t *testing.T) {
 	t.Parallel()

@@ -17,7 +17,7 @@ import (
 )
 
 // restoreSnapshot deletes the data of two of three nodes. Then it restores a snapshot with the
-// commands in docs/backups.md. The first node restores the snapshot. The second node has no data,
+// commands in docs/restore.md. The first node restores the snapshot. The second node has no data,
 // so it joins the restored cluster without a command. The third node still has old data, so it
 // needs quorumd restore --join.
 func restoreSnapshot(w *world) error {
