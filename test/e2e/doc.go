@@ -61,7 +61,7 @@
 //	               hosts with only IPv6 addresses
 //	TestAccess     each cell of the table in docs/security.md, against a cluster of quorumd init --nodes,
 //	               without and with etcd's authentication; each refusal has a control
-//	TestRestore    a cluster that has lost its quorum, and the steps of docs/backups.md to restore
+//	TestRestore    a cluster that has lost its quorum, and the steps of docs/restore.md to restore
 //	               a snapshot
 //	TestRestoreAfterShrink
 //	               quorumd restore on a node that has missed a removal, and reaches no voter
@@ -93,11 +93,31 @@
 // The tests with the build tag systems (make systems-check) boot hosts that resemble the supported
 // operating systems, see package distros.
 //
+//	TestSystems    the user data of quorumd init on Flatcar and Fedora CoreOS: a defragmentation, a
+//	               replacement, a reboot, a lost majority, and the loss of all nodes
+//	TestSystemsMachines
+//	               the manual's commands for init --nodes, the script's refusals, and an S3 server
+//	               with a private CA; the test's own server stands in for GitHub
+//	TestSystemsChange
+//	               etcd from 3.5 to 3.7, a new setting and a new CA; a power cut after each bad change
+//	TestSystemsCA  a stolen CA is replaced, and then one whose key is lost
+//	TestSystemsFallback
+//	               an image that does not exist; no way back to 3.5 after 3.6 has changed the data
+//	TestSystemsRegistry, TestSystemsFirstImage
+//	               a registry that fails while a node joins, and for the first node
+//	TestSystemsDrill
+//	               the drill of docs/production.md
+//	TestSystemsUnitReader
+//	               generated units give a program what package launch predicts; TestUnitReader does
+//	               the same with an older systemd, dash and bash
+//	TestSystemsCloudInit
+//	               one node with certificates.dir below /etc/etcd, and its reboot
+//
 // TestClients (make clients) also has this tag. It runs real clients of etcd, see package clients.
 // TestClientsPatroniRestore follows the steps of docs/clients.md for a restore under two nodes of Patroni.
 //
 // The tests with the build tag packages (make package-check) install the agent without user-data.
-// They read their commands from the manual. TestStatic follows docs/static.md with Debian's unit for
+// They read their commands from the manual. TestStatic follows docs/take-over.md with Debian's unit for
 // etcd, and without the emulated AWS. In TestStaticOwnURLs, TestStaticListedURLs and TestStaticSRV,
 // nodes with host names, two networks, NAT, TLS and SRV records lose their data. TestStaticUninstall
 // checks that etcd still serves when the certificates of the removed agents would have expired.
