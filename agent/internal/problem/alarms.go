@@ -58,7 +58,7 @@ var (
 var (
 	NearQuota = warning("NearQuota", Outage, databaseFull, "the database of member {id} ({node}) has {count} % of its quota of {size}, and etcd refuses writes at 100 %[; {size2} are in use]",
 		decide("Compact etcd's history or delete keys, or raise the quota", "")).
-		explained("A member's database file has reached 80 % of that member's quota. At 100 %, etcd refuses all writes.", "Run `quorumd status`, which shows how much of the file is in use. If much of it is free, run `quorumd defrag --all`. Otherwise set `etcd.compaction`, delete keys, or raise `etcd.quota` (docs/operate.md, A full database).")
+		explained("A member's database file has reached 80 % of that member's quota. At 100 %, etcd refuses all writes.", "Run `quorumd status`, which shows how much of the file is in use. If much of it is free, run `quorumd defrag --all`. Otherwise set `etcd.compaction`, delete keys, or raise `etcd.quota` (docs/runbook.md, The database is full).")
 	FreePages    = NearQuota.or(NearQuota.Cause, decide("To free the rest, run", defragAll))
 	NoSpaceAlarm = warning("NoSpaceAlarm", 0, databaseFull, "the database of member {id} ({node}) is full, so etcd refuses writes", nextStepInStatus).
 			withOwner("Run `quorumd status`, which names the next step. (1) Compact etcd's history with the command that it prints. (2) Run `quorumd defrag --all`. (3) If live data fills the quota, delete keys and compact again. Or raise `--quota-backend-bytes` on one node at a time: with kubeadm, in `etcd.yaml`. (4) If the quota cannot be read, run `etcdctl alarm disarm`.")

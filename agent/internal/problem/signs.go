@@ -16,7 +16,7 @@ var (
 
 	DiskSlow = warning("DiskSlow", Lasting, diskSlow, "the disk of {node} is slow[ (a sync takes about {duration}, and should take less than 10ms)]",
 		stepsIn("Stop other programs that use the disk of {node}, or replace it with a faster one", "DiskSlow")).
-		explained("The syncs of a member's disk have taken more than 50 ms for at least a minute. etcd recommends 10 ms, and `quorumd doctor` already reports more than that. Writes are slow while that member leads, or is needed for the quorum.", "Use a gp3 or io2 volume or a local SSD, and check that the instance has burst credits left. If other programs write to the same disk, move them. If you can live with the disk, add `DiskSlow` to `accepted_warnings` (docs/runbook.md, A disk is slow).").
+		explained("The syncs of a member's disk have taken 100 ms for a minute, or more than 50 ms for five minutes. etcd recommends 10 ms, and `quorumd doctor` already reports more than that. Writes are slow while that member leads, or is needed for the quorum.", "Use a gp3 or io2 volume or a local SSD, and check that the instance has burst credits left. If other programs write to the same disk, move them. If you can live with the disk, add `DiskSlow` to `accepted_warnings` (docs/runbook.md, A disk is slow).").
 		onStatic("", "Use an SSD. If other programs write to the same disk, move them. If you can live with the disk, add `DiskSlow` to `accepted_warnings` (docs/runbook.md, A disk is slow).")
 
 	DiskOutOfInodes = situation("DiskOutOfInodes", "LowDiskSpace", diskFull, "the disk of {node} has no free inodes, so etcd can create no file",
