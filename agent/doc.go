@@ -101,6 +101,7 @@
 //	agent/page                       the status page
 //	agent/explain                    the text of each reason and alert, and the list of all explanations
 //	agent/doctor                     the checks of quorumd doctor
+//	docs                             the pages of the manual, as a part of the binary
 //	agent/manual                     finds the page or the section that a message names
 //	agent/monitoring                 alerts for Prometheus, and a dashboard
 //

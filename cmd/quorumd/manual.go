@@ -37,7 +37,7 @@ func manualPage(root *cobra.Command, version string) string {
 	m.WriteString(".SH COMMANDS\n")
 	m.commands(root)
 	m.lines(".SH FILES", config.DefaultPath+"\n  the configuration\n"+config.Default().StateDir+"\n  the saved state of the agent")
-	m.paragraph(".SH SEE ALSO", "systemctl(1), journalctl(1), https://github.com/quorumd/quorumd")
+	m.paragraph(".SH SEE ALSO", "quorumd docs, systemctl(1), journalctl(1), https://github.com/quorumd/quorumd")
 	return m.String()
 }
 

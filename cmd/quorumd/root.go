@@ -63,6 +63,9 @@ at a time leave or reboot, makes backups, and says what is wrong and what to do.
 'quorumd agent' is the daemon, a systemd service. Most other commands connect to the agent
 of this node through the socket /run/quorumd/quorumd.sock, so they need root.
 
+The manual is part of this program. If a message names a page such as docs/runbook.md,
+'quorumd docs docs/runbook.md' prints it.
+
 Exit codes:
   0  done
   1  failed
@@ -74,6 +77,7 @@ Exit codes:
 'quorumd health' has its own codes.`,
 		Example: `  quorumd status              # the state of the cluster, what to do, and all members
   quorumd explain AwaitLock   # meaning of a reason, and what to do
+  quorumd docs runbook        # what to type if etcd is down or at risk
   quorumd doctor              # why this node cannot join, serve or leave
   quorumd backup list         # the backups that you can restore
   quorumd backup deletions    # find a mistaken delete, and the command that undoes it

@@ -84,7 +84,8 @@ func (u *ui) confirm(ctx context.Context, yes bool) error {
 	return nil
 }
 
-// fail writes an error to stderr.
+// fail writes an error to stderr. If the error names a page of the manual, fail adds the command that
+// prints it.
 func (u *ui) fail(err error) {
 	prefix := "quorumd: "
 	var places config.Errors
@@ -96,6 +97,9 @@ func (u *ui) fail(err error) {
 			line = prefix + line
 		}
 		u.say("%s", clean(line))
+	}
+	for _, command := range docsCommands(err.Error()) {
+		u.say("To read the manual, run: %s", command)
 	}
 }
 

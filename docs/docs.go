@@ -1,0 +1,11 @@
+// Package docs contains the pages of the manual, for `quorumd docs`. Only cmd/quorumd may import it,
+// so that an edit of a page compiles nothing else again. Package agent/manual reads the pages.
+package docs
+
+import "embed"
+
+// Pages has each page of this directory. It lacks README.md and CHANGELOG.md, because go:embed
+// neither reads a parent directory nor follows a link.
+//
+//go:embed *.md
+var Pages embed.FS
