@@ -10,9 +10,10 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
-	"unicode"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/quorumd/quorumd/agent/manual"
 )
 
 // maxReadme is the maximum number of lines in README.md, so that it takes only a few minutes to
@@ -61,7 +62,7 @@ func TestSectionsInCode(t *testing.T) {
 			text, err := fs.ReadFile(repo, name)
 			for _, m := range section.FindAllStringSubmatch(string(text), -1) {
 				checked++
-				if err := resolve(repo, m[1], anchor(m[2])); err != nil {
+				if err := resolve(repo, m[1], manual.Anchor(m[2])); err != nil {
 					t.Errorf("%s refers to a section that does not exist: %v", name, err)
 				}
 			}
@@ -155,14 +156,12 @@ func resolve(repo fs.FS, file, fragment string) error {
 	if fragment == "" {
 		return nil
 	}
-	lines, err := readLines(repo, file)
+	text, err := fs.ReadFile(repo, file)
 	if err != nil {
 		return err
 	}
-	for _, line := range lines {
-		if title := strings.TrimLeft(line, "#"); title != line && anchor(strings.TrimSpace(title)) == fragment {
-			return nil
-		}
+	if _, found := manual.Parse(file, string(text)).Find(fragment); found {
+		return nil
 	}
 	return fmt.Errorf("%s has no heading #%s", file, fragment)
 }
@@ -183,17 +182,4 @@ func readLines(repo fs.FS, name string) ([]string, error) {
 		}
 	}
 	return lines, nil
-}
-
-// anchor returns the anchor that GitHub gives to a heading.
-func anchor(title string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r == ' ':
-			return '-'
-		case r == '-' || r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r):
-			return unicode.ToLower(r)
-		}
-		return -1
-	}, title)
 }

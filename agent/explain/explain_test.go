@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/manual"
 	"github.com/quorumd/quorumd/test/kit/reference"
 )
 
@@ -124,5 +125,5 @@ func TestReference(t *testing.T) {
 // sectionLink turns a reference to a section of the manual into a link.
 func sectionLink(ref string) string {
 	m := section.FindStringSubmatch(ref)
-	return fmt.Sprintf("[%s](%s#%s)", m[2], strings.TrimPrefix(m[1], "docs/"), anchor(m[2]))
+	return fmt.Sprintf("[%s](%s#%s)", m[2], strings.TrimPrefix(m[1], "docs/"), manual.Anchor(m[2]))
 }

@@ -2,10 +2,10 @@ package policy
 
 import (
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/quorumd/quorumd/agent/manual"
 	"github.com/quorumd/quorumd/agent/policy/internal/status"
 	"github.com/quorumd/quorumd/test/kit/reference"
 )
@@ -18,13 +18,13 @@ func runbookTitles(t *testing.T) (titles []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, heading := range regexp.MustCompile(`(?m)^#+ (.*)`).FindAllStringSubmatch(string(page), -1) {
-		titles = append(titles, heading[1])
+	for _, s := range manual.Parse("runbook", string(page)).Sections {
+		titles = append(titles, s.Title)
 	}
 	return titles
 }
 
-func anchorOf(title string) string { return strings.ReplaceAll(strings.ToLower(title), " ", "-") }
+func anchorOf(title string) string { return manual.Anchor(title) }
 
 // TestReferenceRunbook compares the table at the top of the runbook with the table of situations.
 func TestReferenceRunbook(t *testing.T) {

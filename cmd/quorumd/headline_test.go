@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/manual"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 )
@@ -32,7 +33,7 @@ func TestCommandSituations(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, row := range commandSituations {
-		if !strings.Contains(strings.ToLower(string(page)), "# "+strings.ReplaceAll(row.runbook, "-", " ")+"\n") {
+		if _, found := manual.Parse("runbook", string(page)).Find(row.runbook); !found {
 			t.Errorf("%s refers to docs/runbook.md#%s, which does not exist", row.name, row.runbook)
 		}
 		if !strings.Contains(string(page), "`"+row.name+"`") {
