@@ -54,6 +54,11 @@ and user data for cloud-init install the catalog. To install it manually, run:
 		}
 		for _, e := range found {
 			fmt.Fprintf(a.ui.out, "%s (%s)\n  %s\n  What to do: %s\n", a.ui.paint(bold, e.Name), e.Topic, e.Meaning, e.Advice())
+			if len(args) > 0 { // the whole list would repeat few commands very often
+				for _, command := range docsCommands(e.Meaning + " " + e.Do) {
+					fmt.Fprintf(a.ui.out, "  To read the manual, run: %s\n", command)
+				}
+			}
 		}
 		return nil
 	}

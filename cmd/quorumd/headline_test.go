@@ -71,7 +71,7 @@ func TestLongCause(t *testing.T) {
 	if len(first) > model.FirstLineLength || !strings.Contains(first, ": i-a cannot start etcd") || !strings.HasSuffix(first, "permission denied)") {
 		t.Errorf("the first line has %d characters: %s", len(first), first)
 	}
-	if want := "\ndetails: " + c.Text + "\nrunbook: " + model.RunbookURL + "#a-member-is-down (NodeCannotUseData)\n"; !strings.Contains(rest, want) {
+	if want := "\ndetails: " + c.Text + "\nrunbook: " + model.RunbookURL + "#a-member-is-down (NodeCannotUseData)\nmanual: quorumd docs runbook a-member-is-down\n"; !strings.Contains(rest, want) {
 		t.Errorf("got %q, want it to contain %q", rest, want)
 	}
 }

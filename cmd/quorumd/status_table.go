@@ -56,6 +56,9 @@ func (u *ui) printSituation(c peer.Cluster, shortened bool) {
 	if c.Runbook != "" {
 		fmt.Fprintf(u.out, "runbook: %s (%s)\n", clean(c.Runbook), clean(c.Situation))
 	}
+	for _, command := range docsCommands(c.Do + " " + c.Runbook) {
+		fmt.Fprintf(u.out, "manual: %s\n", command)
+	}
 }
 
 // failedActions lists the actions that failed in their last attempt.
