@@ -32,6 +32,8 @@ type Change struct {
 	// Failure is how the change has failed. It is set only while etcd runs after a [FallBack], and the unit
 	// still has that change.
 	Failure string
+	// NewConfig reports whether quorumd.yaml possibly has the correction of that failure, but the agent has not read it.
+	NewConfig bool
 	// RestartedFor is Holder.Since of the last [ApplyChange] after which systemd has started etcd.
 	RestartedFor time.Time
 }

@@ -93,6 +93,19 @@ func TestRequestNeedsLaterObservation(t *testing.T) {
 	}
 }
 
+// TestCorrectionNeedsNewAgent corrects a failed setting only in quorumd.yaml. A restart of etcd would fail with it again.
+func TestCorrectionNeedsNewAgent(t *testing.T) {
+	v := steady()
+	v.Lock.Value.Restarts = []model.RestartRequest{{Instance: "i-1", State: model.RequestOpen, Revision: 5}}
+	v.Change = model.Observed(model.Change{Pending: []string{"ETCD_SNAPSHOT_COUNT"}, Failure: "exit status 1", NewConfig: true}, v.Now)
+	_, d := Next(withoutComparisons(), model.State{}, v)
+	const command = "systemctl restart quorumd"
+	end, _ := d.Verdicts[model.ConcernReboot].Action.(model.EndRestartRequest)
+	if end.Result.State != model.RequestFailed || !strings.HasSuffix(end.Result.Err, command) || d.Summary.Command != command {
+		t.Errorf("got %+v and the command %q, want a refusal and the advice to restart the agent", d.Verdicts[model.ConcernReboot], d.Summary.Command)
+	}
+}
+
 // TestRefusalBeforeRequest checks what the agent publishes for quorumd ca finish.
 func TestRefusalBeforeRequest(t *testing.T) {
 	for want, change := range map[string]func(*model.View){

@@ -76,6 +76,7 @@ func (c *Changes) Observe(ctx context.Context, own model.Health) (model.Change, 
 	}
 	if s.Run == state.InvocationID && state.Running() && sameStart(s.Failed, next.Launch) {
 		change.Failure = s.Failure
+		change.NewConfig = s.Failure != "" && c.Unit.HasNewConfig != nil && c.Unit.HasNewConfig()
 	}
 	change.OldEntries, change.Unusable = c.obstacles(ctx, next)
 	return change, nil

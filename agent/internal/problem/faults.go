@@ -88,10 +88,11 @@ const (
 
 // A change of etcd has failed, or cannot work.
 var (
-	ChangeFailed   = warning("ChangeFailed", 0, changeFailed, "{text}", decide("Undo or correct the change on all nodes, and run", restartAll))
-	FellBack       = ChangeFailed.or("{text}", readError("Undo or correct the change on all nodes, and run "+restartAll, "etcd's error", "{this node}"))
-	ChangeUnsafe   = ChangeFailed.because("", "{this node} does not restart etcd, and does not reboot"+verdict, Correct)
-	RunsWithChange = ChangeFailed.or("{text}"+noFallback,
+	ChangeFailed     = warning("ChangeFailed", 0, changeFailed, "{text}", decide("Undo or correct the change on all nodes, restart each agent whose quorumd.yaml has changed, and run", restartAll))
+	FellBack         = ChangeFailed.or("{text}", readError("Undo or correct the change on all nodes, restart each agent whose quorumd.yaml has changed, and run "+restartAll, "etcd's error", "{this node}"))
+	CorrectionUnread = ChangeFailed.or("{text}, and the agent has not read the changed quorumd.yaml", run("Let the agent give etcd the new settings. Run on {this node}", newAgent))
+	ChangeUnsafe     = ChangeFailed.because("", "{this node} does not restart etcd, and does not reboot"+verdict, Correct)
+	RunsWithChange   = ChangeFailed.or("{text}"+noFallback,
 		readLog("If that change is the cause, undo or correct it on all nodes, and the agents restart etcd with the correction", "{this node}"))
 	CorrectionBegins = ChangeFailed.or("{text}[; the agent is about to apply the correction]", RunsWithChange.Step)
 	CorrectionWaits  = ChangeFailed.or("{text}[; the agent does not apply the correction, because {text2}]",

@@ -11,7 +11,10 @@ import (
 
 // changeFault returns the fault of a change that has failed on this node, or that would fail at the next start.
 func changeFault(p *know.Pass) model.Fault {
-	if c := p.View.Change.Value; c.Failure != "" {
+	switch c := p.View.Change.Value; {
+	case c.NewConfig:
+		return fault(p, model.BlocksUpdates, problem.CorrectionUnread, say.Detail(restart.FailureText(c)))
+	case c.Failure != "":
 		return fault(p, model.BlocksUpdates, problem.FellBack, say.Detail(restart.FailureText(c)))
 	}
 	if why, _ := restart.Obstacle(p); why.Reason == model.ChangeUnsafe {

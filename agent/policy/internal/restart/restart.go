@@ -6,7 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -111,11 +114,16 @@ func notDue(p *know.Pass) (model.Verdict, bool) {
 	if why := p.CannotStartAgain(); why != "" {
 		return end(r, model.RequestFailed, why), true
 	}
-	if !r.Always && len(p.View.Change.Value.Pending) == 0 {
-		// The operator can have made the change just before the request.
-		if !know.ReadSince(p, model.SourceChange, p.View.Change, p.State.Change.RequestSeen) {
-			return readingUnit(p), true
-		}
+	c := p.View.Change.Value
+	isUnneeded := !r.Always && len(c.Pending) == 0
+	// The operator can have made or corrected the change just before the request.
+	if (isUnneeded || c.Failure != "") && !know.ReadSince(p, model.SourceChange, p.View.Change, p.State.Change.RequestSeen) {
+		return readingUnit(p), true
+	}
+	if c.NewConfig {
+		return end(r, model.RequestFailed, warn.Describe(p.Config, problem.CorrectionUnread, say.Detail(FailureText(c)))), true
+	}
+	if isUnneeded {
 		return end(r, model.RequestUnneeded, ""), true
 	}
 	if others := othersFirst(p); others != "" {
