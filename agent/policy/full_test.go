@@ -201,7 +201,7 @@ func TestSpaceWarnings(t *testing.T) {
 		disk, want         string
 	}{
 		{79, 79, 100, "", ""},
-		{80, 80, 100, "", "NearQuota: the database of member 2 (i-2) has 80 % of its quota of 104.9 MB, and etcd refuses writes at 100 %; 83.9 MB are in use; compact"},
+		{80, 80, 100, "", "NearQuota: the database of i-2 has 80 % of its quota of 104.9 MB, and etcd refuses writes at 100 %; 83.9 MB are in use; compact"},
 		{90, 20, 100, "", "21.0 MB are in use; to free the rest, run: quorumd defrag --all"},
 		{90, 90, 0, "", ""},
 		{10, 10, 100, "/d has too little", "NoRecoverySpace: /d has too little; after a loss of the quorum"},

@@ -17,6 +17,11 @@ func (s *scene) clientCertificateEnded() {
 	s.view.Members.Value.Certificates = []model.ClientCertificate{{Name: "billing", Expires: t0.Add(-time.Hour), Warn: t0.Add(-2 * time.Hour)}}
 }
 
+func (s *scene) hasRecovered() {
+	lost := []model.InstanceID{"i-00319dd3b9680d28a", "i-01a370885ca9b8600"}
+	s.view.Record.Recovery = &model.Recovery{Lost: 0x203c955d053fd9f1, Terminated: lost, Survivors: []model.InstanceID{"i-1"}, Done: t0}
+}
+
 func (s *scene) lacksHooks() { s.view.Group.Value.Hooks = nil }
 
 // TestOrderOfWarnings checks which warnings reach the first two lines, and that the state stays the same.
@@ -33,7 +38,8 @@ func TestOrderOfWarnings(t *testing.T) {
 			`^ok: .*90 % of its quota.*; warning ClientCertificateExpiring`, `explain NearQuota$`},
 		"an accepted one":         {[]func(*scene){(*scene).lacksHooks, accept(model.WarnNoTerminateHook)}, `has no launch hook`, `explain NoLaunchHook$`},
 		"all are accepted":        {[]func(*scene){(*scene).nearQuota, accept(model.WarnNearQuota)}, `^ok: .*1 can fail without an outage$`, `^: $`},
-		"an outage behind a wait": {[]func(*scene){(*scene).nearQuota, (*scene).thirdIsDown}, `^at-risk: .*i-3 does not respond; warning NearQuota: the database of`, `^Wait`},
+		"an outage behind a wait": {[]func(*scene){(*scene).nearQuota, (*scene).thirdIsDown}, `^at-risk: 2 of 3 .*i-3 does not respond; warning NearQuota: the database of i-1 has 90 %`, `^Wait`},
+		"a recovery":              {[]func(*scene){(*scene).hasRecovered}, `^ok: .*continues with the data of i-1.*; later writes may be missing$`, `explain Recovered$`},
 		"a hint behind a wait":    {[]func(*scene){(*scene).lacksHooks, (*scene).thirdIsDown}, `^at-risk: .*i-3 does not respond$`, `^Wait`},
 	} {
 		s := &scene{newVerifying(steady())}

@@ -228,13 +228,13 @@ func TestVersionWarnings(t *testing.T) {
 		{[3]string{"3.6.11", "3.7.0", "3.7.0"}, nil},
 		{[3]string{"3.5.35", "3.5.35", ""}, nil},
 		{[3]string{"3.5.16", "3.5.16", "3.5.16"}, nil}, // Debian 13 has no later version
-		{[3]string{"3.5.6", "3.5.35", "3.5.35"}, []string{"EtcdOutdated member 1 (i-1) runs etcd 3.5.6: versions before 3.5.7 can promote a learner too early, so no learner is promoted while this member is the leader; update the member in place"}},
+		{[3]string{"3.5.6", "3.5.35", "3.5.35"}, []string{"EtcdOutdated i-1 runs etcd 3.5.6: versions before 3.5.7 can promote a learner too early, so no learner is promoted while this member is the leader; update the member in place"}},
 		{[3]string{"3.5.16", "3.5.35", "3.6.16"}, []string{
-			"EtcdOutdated member 1 (i-1) runs etcd 3.5.16: versions before 3.5.26 can forget that a learner was promoted; update to the newest 3.5 before an upgrade to 3.6",
-			"UpgradeUnsafe member 1 (i-1) runs etcd 3.5.16, and a node has etcd 3.6: an upgrade to 3.6 is safe only from 3.5.26 or later"}},
-		{[3]string{"3.6.3", "3.6.4", "3.7.3"}, []string{"EtcdOutdated member 1 (i-1) runs etcd 3.6.3: versions of 3.6 before 3.6.4 have a known fault (etcd issue 20387); update to 3.6.4 or later",
-			"UpgradeUnsafe member 1 (i-1) runs etcd 3.6.3, and a node has etcd 3.7: an upgrade to 3.7 is safe only from 3.6.11 or later",
-			"UpgradeUnsafe member 2 (i-2) runs etcd 3.6.4, and a node has etcd 3.7: an upgrade to 3.7 is safe only from 3.6.11 or later"}},
+			"EtcdOutdated i-1 runs etcd 3.5.16: versions before 3.5.26 can forget that a learner was promoted; update to the newest 3.5 before an upgrade to 3.6",
+			"UpgradeUnsafe i-1 runs etcd 3.5.16, and a node has etcd 3.6: an upgrade to 3.6 is safe only from 3.5.26 or later"}},
+		{[3]string{"3.6.3", "3.6.4", "3.7.3"}, []string{"EtcdOutdated i-1 runs etcd 3.6.3: versions of 3.6 before 3.6.4 have a known fault (etcd issue 20387); update to 3.6.4 or later",
+			"UpgradeUnsafe i-1 runs etcd 3.6.3, and a node has etcd 3.7: an upgrade to 3.7 is safe only from 3.6.11 or later",
+			"UpgradeUnsafe i-2 runs etcd 3.6.4, and a node has etcd 3.7: an upgrade to 3.7 is safe only from 3.6.11 or later"}},
 	} {
 		v := steady()
 		for i, version := range c.versions {

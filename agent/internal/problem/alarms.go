@@ -56,7 +56,7 @@ var (
 
 // A database is full, or nearly so.
 var (
-	NearQuota = warning("NearQuota", Outage, databaseFull, "the database of member {id} ({node}) has {count} % of its quota of {size}, and etcd refuses writes at 100 %[; {size2} are in use]",
+	NearQuota = warning("NearQuota", Outage, databaseFull, "the database of {node} has {count} % of its quota of {size}[, and etcd refuses writes at 100 %][; {size2} are in use]",
 		decide("Compact etcd's history or delete keys, or raise the quota", "")).
 		explained("A member's database file has reached 80 % of that member's quota. At 100 %, etcd refuses all writes.", "Run `quorumd status`, which shows how much of the file is in use. If much of it is free, run `quorumd defrag --all`. Otherwise set `etcd.compaction`, delete keys, or raise `etcd.quota` (docs/runbook.md, The database is full).")
 	FreePages    = NearQuota.or(NearQuota.Cause, decide("To free the rest, run", defragAll))

@@ -23,7 +23,7 @@ var (
 			explained("All voters run on instances that neither the group nor its tag lists. New nodes cannot find the cluster, so the cluster ends when these instances end.", "Attach one of the instances to the group with the command that `quorumd status` shows.")
 	TagConflict = warning("TagConflict", Fails, stateUnknown, "{text}", none)
 
-	ImageGone = warning("ImageGone", 0, firstSteps, "image {name} of launch template {name2} no longer exists, so group {group} cannot replace an instance", newImage).
+	ImageGone = warning("ImageGone", Outage, firstSteps, "image {name} of launch template {name2} no longer exists, so group {group} cannot replace an instance", newImage).
 			explained("The image (AMI) of the group's launch template no longer exists, so the group cannot launch or replace an instance. Flatcar and Fedora CoreOS delete old images after about a year, while the nodes update themselves in place.", "Create a new version of the launch template with a current image, and let the group use that version. The running nodes can stay as they are.")
 	ImageOld = warning("ImageOld", 0, firstSteps, "image {name} of launch template {name2} is {count} days old[, and distributions delete images after about a year]", newImage).
 			explained("The image (AMI) of the group's launch template is over 180 days old. Flatcar and Fedora CoreOS delete old images after about a year. Then the group cannot launch instances.", "Create a new version of the launch template with a current image, and let the group use that version. To let the agents keep the image up to date, set `image.parameter`.")
@@ -108,7 +108,7 @@ var (
 			explained("Some nodes already run a newer minor version of etcd, but another member still runs an old patch version. An upgrade from this patch version is not safe.", "Stop the upgrade. Run `quorumd status`, which names the old member and the patch version that it needs. Update the member to that version. Then continue the upgrade.")
 )
 
-const runsEtcd = "member {id} ({node}) runs etcd {name}"
+const runsEtcd = "{node} runs etcd {name}"
 
 // Reboots do not happen, or happen without the lock.
 var (
@@ -118,7 +118,7 @@ var (
 		decide("Find out why with rpm-ostree status; to allow one more attempt", rebootOnce))
 	ScheduledEvent = warning("ScheduledEvent", 0, nothingReboots, "{text}: EC2 will not wait for the lock", decide("Replace {this instance} before that time", given)).
 			explained("EC2 has scheduled a reboot of this instance, and will not wait for the lock. An earlier reboot does not cancel this event.", "Replace the instance before that time, with the command that `quorumd status` shows.")
-	UnitConflict = warning("UnitConflict", Outage, nothingReboots, "{name} is active[: {text}]", decide("{text2}", "")).
+	UnitConflict = warning("UnitConflict", Outage, nothingReboots, "{name} is active[: {text}][; {text2}]", none).
 			explained("A systemd unit is active that must not run next to quorumd. It can reboot this machine without the lock, as locksmithd does, or Zincati with its default settings. Then several members can reboot at the same time. `quorumd doctor` also reports the unit of another etcd.", "Do what `quorumd status` or `quorumd doctor` shows, on each node and in your user data. Mask locksmithd, because `systemctl disable` does not stop it at the next boot. If the unit runs this node's etcd, set `etcd.unit`, and do not stop the unit.").
 			onStatic("", "Do what `quorumd status` or `quorumd doctor` shows, on each node. Mask locksmithd, because `systemctl disable` does not stop it at the next boot. If the unit runs this node's etcd, set `etcd.unit`, and do not stop the unit.")
 

@@ -96,12 +96,16 @@ func (p piece) unnamed() string {
 
 const gap = "..."
 
-// bothEnds shortens a sentence that is longer than room. It leaves out the later clauses if the first one fits.
+// bothEnds shortens a sentence that is longer than room. It leaves out the later clauses if an earlier one ends in time.
 // Otherwise it also keeps the last words, because a sentence often ends with an error.
 func bothEnds(text string, room int) string {
 	all := []rune(text)
-	if end := strings.LastIndex(string(all[:room]), "; "); end >= shortQuote {
+	start := string(all[:max(0, room-len(gap))])
+	if end := strings.LastIndex(start, "; "); end >= shortQuote && isClosed(text[:end]) {
 		return text[:end]
+	}
+	if end := max(strings.LastIndex(start, ", "), strings.LastIndex(start, ": ")); end >= shortQuote && isClosed(text[:end]) {
+		return text[:end] + " " + gap
 	}
 	head := string(all[:room*2/3])
 	head = head[:strings.LastIndex(head, " ")+1]
@@ -114,3 +118,5 @@ func lastWords(text string, room int) string {
 	_, tail, _ := strings.Cut(string(all[len(all)-max(0, room-len(gap)):]), " ")
 	return strings.TrimSpace(gap + " " + tail)
 }
+
+func isClosed(text string) bool { return strings.Count(text, "(") == strings.Count(text, ")") }

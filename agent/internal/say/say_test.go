@@ -71,6 +71,7 @@ func TestFit(t *testing.T) {
 		{silent(first, second), 40, "no report from 2 nodes"},
 		{off(strings.Repeat("x", 253)), 171, "a node is off"},
 		{Detail("the disk of " + first + " is full; " + second + " is off"), 80, "the disk of " + first + " is full"},
+		{Detail("the next start would have a quota of 16.8 MB, which leaves no room for the database: raise it"), 60, "the next start would have a quota of 16.8 MB ..."},
 		{Detail("the disk of " + first + " and " + second + " is full"), 75, "the disk of " + first + " and ... is full"},
 	} {
 		if got := c.text.Fit(c.room); got != c.want {

@@ -142,19 +142,19 @@ func VersionWarnings(p *know.Pass, w *warn.List) {
 		if !ok {
 			continue
 		}
-		member, node, runs := say.ID(m.ID), say.Node(p.List.Instance(m)), say.Name(v.String())
+		node, runs := say.Node(p.MemberName(m.ID)), say.Name(v.String())
 		next, first := v.UpgradeStart(newest)
 		switch {
 		case v.Before(know.PromotesSafely):
-			w.Add(problem.PromotesEarly, member, node, runs, say.Name(know.PromotesSafely.String()))
+			w.Add(problem.PromotesEarly, node, runs, say.Name(know.PromotesSafely.String()))
 		case v.Before(model.KeepsVotes):
-			w.Add(problem.ForgetsVotes, member, node, runs, say.Name(model.KeepsVotes.String()))
+			w.Add(problem.ForgetsVotes, node, runs, say.Name(model.KeepsVotes.String()))
 			w.Last().Dormant = next == ""
 		case v.SameLine(fixedIn36) && v.Before(fixedIn36):
-			w.Add(problem.EtcdOutdated, member, node, runs, say.Name(fixedIn36.String()))
+			w.Add(problem.EtcdOutdated, node, runs, say.Name(fixedIn36.String()))
 		}
 		if next != "" {
-			w.Add(problem.UpgradeUnsafe, member, node, runs, say.Name(newest.Line()), say.Name(next), say.Name(first.String()))
+			w.Add(problem.UpgradeUnsafe, node, runs, say.Name(newest.Line()), say.Name(next), say.Name(first.String()))
 		}
 	}
 }

@@ -1,8 +1,8 @@
 package recovery
 
 import (
-	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
@@ -22,7 +22,7 @@ func saveReport(p *know.Pass) (model.Verdict, bool) {
 	if !lacksReport || !fence.HasReplaced(p, r.Lost) || p.NoSpace() {
 		return model.Verdict{}, false
 	}
-	return p.Step(model.SaveReport{Lost: r.Lost, Text: report(p, r)}, "writing the report about the recovery to etcd"), true
+	return p.Step(model.SaveReport{Lost: r.Lost, Text: report(p, r).String()}, "writing the report about the recovery to etcd"), true
 }
 
 func isComplete(r *model.Recovery) bool { return r != nil && !r.Open() }
@@ -54,25 +54,26 @@ func RecoveredWarning(p *know.Pass, w *warn.List) {
 	if ids := slices.DeleteFunc(StillAbandoned(p), unseen); len(ids) > 0 {
 		w.Add(problem.Abandoned, say.ID(r.Lost), say.Command(model.TerminateCommand(ids...)))
 	}
-	w.Add(problem.Recovered, say.Detail(report(p, r)))
+	w.AddAs(model.WarnRecovered, report(p, r), model.NextStep{})
 }
 
 // report describes a recovery. It names the lost instances, and the data that may be missing.
-func report(p *know.Pass, r *model.Recovery) string {
-	now := fmt.Sprintf("since %s UTC, cluster %s continues with", r.Done.UTC().Format(time.DateTime), p.Record().Cluster)
-	switch of := r.Snapshot.Cluster(); {
+func report(p *know.Pass, r *model.Recovery) say.Text {
+	found, source, of := problem.Recovered, r.Snapshot.String(), r.Snapshot.Cluster()
+	switch {
 	case of != 0 && of != r.Lost: // a copy, or the lost cluster had no backup of its own yet
-		return fmt.Sprintf("%s the backup %s of cluster %s%s; all later writes are missing", now, r.Snapshot, of, r.WithoutText())
+		found = problem.BackupOfOther
 	case r.Snapshot.Final:
-		return fmt.Sprintf("cluster %s ended; %s its final backup %s, which contains all writes", r.Lost, now, r.Snapshot)
+		found = problem.FinalRestored
 	case r.Snapshot.Name != "" && !r.WithoutSurvivor():
-		return fmt.Sprintf("cluster %s lost its quorum%s; %s the backup %s, which was newer than the data of the remaining members; all later writes are missing", r.Lost, r.WithoutText(), now, r.Snapshot)
+		found = problem.BackupWasNewer
 	case r.Snapshot.Name != "":
-		return fmt.Sprintf("cluster %s lost all members%s; %s the backup %s; all later writes are missing", r.Lost, r.WithoutText(), now, r.Snapshot)
+		found = problem.OnlyBackupLeft
+	case r.Missing() > 0:
+		found, source = problem.EntriesMissing, r.End.String()
+	default:
+		source = r.End.String()
 	}
-	missing := "later writes may be missing"
-	if n := r.Missing(); n > 0 {
-		missing = fmt.Sprintf("at least %d later entries are missing", n)
-	}
-	return fmt.Sprintf("cluster %s lost its quorum%s; %s the data of %s up to log entry %s; %s", r.Lost, r.WithoutText(), now, p.View.Self.Instance, r.End, missing)
+	return found.Cause.With(say.ID(r.Lost), say.ID(p.Record().Cluster), say.ID(of), say.Name(strings.Trim(r.WithoutText(), " ()")), say.Name(source),
+		say.Time(r.Done), say.Node(p.View.Self.Instance), say.Count(int64(r.Missing())))
 }

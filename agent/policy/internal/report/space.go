@@ -30,7 +30,7 @@ func quotaWarning(p *know.Pass, w *warn.List) {
 	if float64(h.DBInUse) < nearQuota*float64(h.Quota) {
 		found = problem.FreePages
 	}
-	w.Add(found, say.ID(fullest.ID), say.Node(p.List.Instance(fullest)), say.Count(int(100*share)), say.Size(h.Quota), say.Size(h.DBInUse))
+	w.Add(found, say.Node(p.MemberName(fullest.ID)), say.Count(int(100*share)), say.Size(h.Quota), say.Size(h.DBInUse))
 }
 
 // nearQuota is the share of the quota at which the agents begin to warn.

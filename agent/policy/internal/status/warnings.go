@@ -22,15 +22,23 @@ func byWeight(warnings []model.Warning) []model.Warning {
 func (a *adviser) withWarnings(m match, warnings []model.Warning) (match, Situation) {
 	row := a.table[m.row]
 	warnings = byWeight(warnings)
+	causes := func(name string) (all say.Text) {
+		for _, w := range warnings {
+			if w.Name == name {
+				all = say.Join(all, w.Cause)
+			}
+		}
+		return all
+	}
 	if m.step.Kind == model.StepNothing && len(warnings) > 0 {
 		first := warnings[0]
-		m.reason, m.text, m.step = model.Reason(first.Name), first.Cause, a.stepFor(first)
+		m.reason, m.text, m.step = model.Reason(first.Name), causes(first.Name), a.stepFor(first)
 		row = Situation{Problem: &problem.Problem{Name: problem.OnlyWarning, Runbook: cmp.Or(problem.Warning(first.Name).Runbook, row.Runbook)}}
 	}
 	named := []string{string(m.reason)}
 	for _, w := range warnings {
 		if problem.Warning(w.Name).Traits.Has(problem.Outage) && m.state.Serves() && !slices.Contains(named, w.Name) {
-			m.text, named = problem.AlsoWarns.With(m.text, say.Reason(w.Name), w.Cause), append(named, w.Name)
+			m.text, named = say.JoinBy(": ", problem.AlsoWarns.With(m.text, say.Reason(w.Name)), causes(w.Name)), append(named, w.Name)
 		}
 	}
 	return m, row
@@ -45,5 +53,5 @@ func (a *adviser) stepFor(w model.Warning) model.NextStep {
 	case w.Step.Command == "":
 		return a.Advise(problem.ForDetails, w.Step.Words, explanation)
 	}
-	return w.Step.On(a.View.Self.Instance)
+	return w.Step
 }
