@@ -110,6 +110,7 @@
 //	cmd/quorumd                      the command line
 //	cmd/quorumd/internal/deployment  quorumd init
 //	cmd/quorumd/internal/kubeadm     quorumd setup-kubeadm
+//	cmd/quorumd/internal/top         quorumd top
 //	cmd/quorumd/internal/uninstall   quorumd uninstall
 //	cloud-config                     user data, templates and the IAM policy
 //	agent/config/locksmith           converts the settings of locksmithd

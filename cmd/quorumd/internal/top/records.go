@@ -1,0 +1,130 @@
+package top
+
+import (
+	"context"
+	"encoding/binary"
+	"hash/maphash"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// This file decodes what etcd stores in its buckets. proto.Unmarshal would need each value in memory.
+
+// The fields of mvccpb.KeyValue and of leasepb.Lease.
+const (
+	fieldKey, fieldVersion, fieldValue, fieldLease = 1, 4, 5, 6
+	fieldID, fieldTTL                              = 1, 2
+)
+
+// A write is stored under its revision: two numbers, a separator between them, and a mark if it is a deletion.
+const revisionSize, deletionSize = 17, 18
+
+// maxName is how many bytes of a key, after the selected prefix, the counts keep.
+const maxName = 256
+
+var seed = maphash.MakeSeed()
+
+// write is a stored put or deletion.
+type write struct {
+	revision   int64
+	isDeletion bool
+	// name is the beginning of the key. id and keySize are from the whole key.
+	name    string
+	id      uint64
+	keySize int64
+	// size is that of the key and the value.
+	size           int64
+	version, lease int64
+}
+
+// fields has the value of each small field of a message. For a field with bytes, that is their number.
+type fields [fieldLease + 1]int64
+
+// readFields also returns the bytes of the field with the number fieldKey.
+func readFields(message span) (all fields, key span) {
+	for at := int64(0); at < message.size && message.file.err == nil; {
+		head := message.bytes(at, min(message.size-at, 2*binary.MaxVarintLen64))
+		number, kind, tagSize := protowire.ConsumeTag(head)
+		value, valueSize := protowire.ConsumeVarint(head[max(0, tagSize):])
+		if tagSize < 0 || valueSize < 0 || kind != protowire.VarintType && kind != protowire.BytesType {
+			message.file.damaged("an entry is invalid")
+			break
+		}
+		if at += int64(tagSize + valueSize); int(number) < len(all) {
+			all[number] = int64(value)
+		}
+		if kind == protowire.BytesType {
+			content := message.part(at, int64(value))
+			if at += content.size; number == fieldKey {
+				key = content
+			}
+		}
+	}
+	return all, key
+}
+
+// decodeWrite keeps at most nameSize bytes of the key.
+func decodeWrite(revision []byte, stored span, nameSize int) write {
+	if len(revision) != revisionSize && len(revision) != deletionSize {
+		stored.file.damaged("a revision is invalid")
+		return write{}
+	}
+	all, key := readFields(stored)
+	w := write{revision: revisionIn(revision), isDeletion: len(revision) == deletionSize,
+		keySize: key.size, size: key.size + all[fieldValue], version: all[fieldVersion], lease: all[fieldLease]}
+	var id maphash.Hash
+	id.SetSeed(seed)
+	for at := int64(0); at < key.size; at += bufferSize {
+		piece := key.bytes(at, key.size-at)
+		w.name += string(piece[:min(len(piece), nameSize-len(w.name))])
+		_, _ = id.Write(piece) // a hash never fails
+	}
+	w.id = id.Sum64()
+	return w
+}
+
+func revisionIn(stored []byte) int64 {
+	if len(stored) < revisionSize {
+		return 0
+	}
+	return int64(binary.BigEndian.Uint64(stored))
+}
+
+// position is how far a member has come.
+type position struct {
+	revision int64
+	// compacting is the revision of the last compaction that has begun, and compacted that of the last one that has ended.
+	compacting, compacted int64
+}
+
+func readPosition(ctx context.Context, f *file) (p position, err error) {
+	newest := walk[int64]{bucket: "key",
+		decode: func(revision []byte, _ span) int64 { return revisionIn(revision) },
+		visit: func(revisions []int64, _ int64) error {
+			p.revision = revisions[0]
+			return errEnough
+		}}
+	if err := newest.run(ctx, f); err != nil {
+		return p, err
+	}
+	type setting struct {
+		name     string
+		revision int64
+	}
+	marks := map[string]int64{}
+	settings := walk[setting]{bucket: "meta",
+		decode: func(name []byte, value span) setting {
+			return setting{string(name), revisionIn(value.bytes(0, value.size))}
+		},
+		visit: func(all []setting, _ int64) error {
+			for _, s := range all {
+				marks[s.name] = s.revision
+			}
+			return nil
+		}}
+	err = settings.run(ctx, f)
+	p.compacted = marks["finishedCompactRev"]
+	p.compacting = max(p.compacted, marks["scheduledCompactRev"])
+	p.revision = max(1, p.revision, p.compacting) // etcd begins at 1, and a compaction can remove the last write
+	return p, err
+}
