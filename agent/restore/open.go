@@ -1,0 +1,15 @@
+package restore
+
+import (
+	"context"
+
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/restore/internal/source"
+)
+
+// OpenSnapshot returns the data that the options select, for a command that only reads it. A temporary copy leaves
+// etcd's reserve. The caller must close the result.
+func OpenSnapshot(ctx context.Context, cfg config.Config, o Options) (*Data, error) {
+	return openSource(ctx, cfg, o, source.Options{NoChecksum: o.NoChecksum, Stdin: o.Stdin, Store: o.Store,
+		TempDirs: tempDirs(cfg.Etcd.DataDir), Guard: guardOf(cfg), Progress: o.Progress})
+}
