@@ -18,7 +18,7 @@ const (
 	exitUnreachable = 3 // the agent cannot be reached
 	exitRefused     = 4 // the agent refused the request
 	exitUnhealthy   = 5 // for 'quorumd status': the cluster is not ok; for 'quorumd verify': the data differs
-	exitIncomplete  = 6 // done, but the backup store lacks a part of what the command was asked for
+	exitIncomplete  = 6 // done, but the command could not read a part of what it was asked for
 )
 
 // usageError is an error in the command line or the configuration.
@@ -42,7 +42,7 @@ func exitCode(err error) int {
 		return exitUnreachable
 	case errors.Is(err, control.ErrRefused):
 		return exitRefused
-	case errors.As(err, new(restore.Unread)), errors.As(err, new(newerBackupError)):
+	case errors.As(err, new(restore.Unread)), errors.As(err, new(newerBackupError)), errors.Is(err, errPartUnread):
 		return exitIncomplete
 	case errors.As(err, &state):
 		return state.code

@@ -1,0 +1,233 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/agent/restore"
+	"github.com/quorumd/quorumd/cmd/quorumd/internal/top"
+)
+
+// errPartUnread is the error of a quorumd top that has shown only one of its two parts.
+var errPartUnread = errors.New("the result is incomplete")
+
+// topReport is the result of quorumd top, and its JSON.
+type topReport struct {
+	// Source is the member's database file, or the value of --snapshot.
+	Source string   `json:"source"`
+	Prefix top.Name `json:"prefix"`
+	// Data and Clients are nil if they could not be read. A snapshot has no clients.
+	Data    *top.Data    `json:"data,omitempty"`
+	Clients *top.Clients `json:"clients,omitempty"`
+	// RevisionsPerSecond is how fast the member has advanced while the command ran, or nil.
+	RevisionsPerSecond *float64      `json:"revisions_per_second,omitempty"`
+	Notes              []top.Note    `json:"notes"`
+	Missing            []missingPart `json:"missing"`
+}
+
+// missingPart names the field of a topReport that could not be read.
+type missingPart struct {
+	Part   string `json:"part"`
+	Reason string `json:"reason"`
+}
+
+func (a *app) topCommand() *cobra.Command {
+	var snapshot string
+	cmd := &cobra.Command{
+		Use:   "top [PREFIX]",
+		Short: "Show which keys, leases and clients use most of etcd",
+		Long: `Show the prefixes with the most live data, history and recent writes, the most rewritten keys,
+the leases, and the clients of this node's member. With PREFIX, only the keys that begin with it
+count. Write it as the tables show it.
+
+Run the command as root on a member. It reads etcd's database file, and asks the kernel about
+the connections. It sends no request to etcd, so it also works while the database is full or
+etcd is down. It changes nothing, and never prints a value.
+
+--snapshot takes what 'quorumd restore' takes: a file, which can be compressed, a data
+directory, the name or URL of a backup, or - for standard input.
+
+If the command can read only the keys or only the clients, it shows these, says why the rest
+is missing, and exits with 6.`,
+		Example: `  quorumd top
+  quorumd top /registry/events/
+  quorumd top --snapshot etcd.db.zst --output json`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	output := outputFlag(cmd, "table", "json")
+	cmd.Flags().StringVar(&snapshot, "snapshot", "", "read this snapshot instead of this node's member")
+	_ = cmd.RegisterFlagCompletionFunc("snapshot", completeFiles) // an error only means that the flag does not exist
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		prefix, err := parsePrefix(args)
+		if err != nil {
+			return err
+		}
+		if snapshot == "" && cmd.Flags().Changed("snapshot") {
+			return mistake("--snapshot is empty: name a file, or a backup from 'quorumd backup list'")
+		}
+		debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), top.MemoryLimit))
+		r := &topReport{Prefix: prefix, Notes: []top.Note{}, Missing: []missingPart{}}
+		if snapshot != "" {
+			err = a.topOfSnapshot(cmd.Context(), r, snapshot)
+		} else {
+			err = a.topOfMember(cmd.Context(), r)
+		}
+		if err != nil {
+			return err
+		}
+		return a.ui.printTop(r, output.value == "json")
+	}
+	return cmd
+}
+
+// parsePrefix accepts the star with which the tables end a prefix.
+func parsePrefix(args []string) (top.Name, error) {
+	if len(args) == 0 || args[0] == "" {
+		return "", nil
+	}
+	p, err := restore.ParsePattern(args[0])
+	if err != nil {
+		return "", usageError{err}
+	}
+	if len(p) > 2 || len(p) == 2 && p[1] != "" {
+		return "", mistake(`invalid prefix %s: a * can only be at its end; write \* for a star in a key`, p)
+	}
+	return top.Name(p[0]), nil
+}
+
+// localData returns the data directory of this node's member, and the process that uses it, or 0. etcd's unit can
+// name another directory than the configuration, and the agent saves that one.
+func localData(cfg config.Config) (dir string, pid int) {
+	saved := record.Store{Dir: cfg.StateDir}.AllowedDirs().Data
+	for _, dir := range []string{cmp.Or(saved, cfg.Etcd.DataDir), cfg.Etcd.DataDir} {
+		if pid := datadir.Holder(dir); pid != 0 {
+			return dir, pid
+		}
+	}
+	return cmp.Or(saved, cfg.Etcd.DataDir), 0
+}
+
+func databaseIn(dataDir string) string { return filepath.Join(dataDir, "member", "snap", "db") }
+
+// topOfMember returns an error only if it could read neither part.
+func (a *app) topOfMember(ctx context.Context, r *topReport) error {
+	cfg, began := a.runningConfig(), time.Now()
+	dir, pid := localData(cfg)
+	r.Source = databaseIn(dir)
+	a.ui.say("Reading the database, and watching the clients ...")
+	var clients top.Clients
+	var errClients error
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		clients, errClients = top.WatchClients(ctx, top.Member{PID: pid, ClientPort: cfg.Etcd.ClientPort, PeerPort: cfg.Etcd.PeerPort})
+	})
+	data, errData := top.ReadData(ctx, r.Source, top.Query{Prefix: r.Prefix, Gentle: true, Progress: a.ui.transfer("read")})
+	watching.Wait()
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if errData != nil {
+		errData = withRemedy(errData, r.Source)
+	}
+	if errData != nil && errClients != nil {
+		return fmt.Errorf("read the keys: %w\nread the clients: %w", errData, errClients)
+	}
+	if errData != nil {
+		r.Missing = append(r.Missing, missingPart{"data", errData.Error()})
+	} else {
+		r.Data, r.Notes = &data, append(r.Notes, data.Notes...)
+		r.addActivity(ctx, pid, began)
+	}
+	if errClients != nil {
+		r.Missing = append(r.Missing, missingPart{"clients", errClients.Error()})
+	} else {
+		r.Clients, r.Notes = &clients, append(r.Notes, clients.Notes...)
+	}
+	return nil
+}
+
+// addActivity adds whether etcd uses the file, and how fast it writes.
+func (r *topReport) addActivity(ctx context.Context, pid int, began time.Time) {
+	now, err := top.Revision(ctx, r.Source)
+	switch took := time.Since(began); {
+	case pid == 0 && now <= r.Data.Revision:
+		r.Notes = append(r.Notes, top.Note{Kind: top.NotInUse,
+			Text: "No running etcd is known to use this file, so its data can be old. If etcd runs, check etcd.data_dir."})
+	case err == nil && took >= time.Second:
+		r.RevisionsPerSecond = new(float64(max(0, now-r.Data.Revision)) / took.Seconds())
+	}
+}
+
+func withRemedy(err error, path string) error {
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("%w; run the command as root", err)
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("%w; run the command on a member, check etcd.data_dir, or use --snapshot", err)
+	}
+	return fmt.Errorf("%s: %w; try another member, or use --snapshot", path, err)
+}
+
+// topOfSnapshot reads a database where it is. Only other kinds of snapshots need a temporary copy.
+func (a *app) topOfSnapshot(ctx context.Context, r *topReport, snapshot string) error {
+	cfg, path := a.runningConfig(), snapshot
+	_, pid := localData(cfg)
+	q := top.Query{Prefix: r.Prefix, Gentle: pid != 0, Progress: a.ui.transfer("read")}
+	info, missing := os.Stat(snapshot)
+	if missing == nil && info.IsDir() {
+		if path = databaseIn(snapshot); filepath.Base(snapshot) == "member" {
+			path = databaseIn(filepath.Dir(filepath.Clean(snapshot)))
+		}
+	}
+	data, err := top.ReadData(ctx, path, q)
+	if missing != nil || errors.Is(err, top.ErrNoDatabase) {
+		unpacked, failure := a.unpackSnapshot(ctx, cfg, snapshot)
+		if failure != nil {
+			return failure
+		}
+		defer unpacked.Close()
+		data, err = top.ReadData(ctx, unpacked.Path, q)
+	}
+	if err != nil {
+		return fmt.Errorf("read snapshot %s: %w", snapshot, err)
+	}
+	r.Source, r.Data, r.Notes = snapshot, &data, append(r.Notes, data.Notes...)
+	return nil
+}
+
+// restoreToTop changes the remedies for a snapshot that cannot be read. An operator who only wants to look at it
+// must not be told to restore it.
+var restoreToTop = strings.NewReplacer("quorumd restore -", "quorumd top --snapshot -", "to restore a download", "to read a download",
+	"and restore that file", "and name that file")
+
+func (a *app) unpackSnapshot(ctx context.Context, cfg config.Config, snapshot string) (*restore.Data, error) {
+	if isStdin(snapshot) && isTerminal(os.Stdin) {
+		return nil, mistake("standard input is a terminal: pipe the snapshot into the command, or name its file")
+	}
+	data, err := restore.OpenSnapshot(ctx, cfg, restore.Options{Snapshot: snapshot, NoChecksum: true, Stdin: a.ui.in, Progress: a.ui.progress(),
+		Store: func(ctx context.Context, url string) (*backup.Store, error) {
+			if url == "" && cfg.Backup.URL == "" {
+				return nil, mistake("no backup URL is configured: set backup.url in quorumd.yaml, or name the backup by its URL")
+			}
+			return a.backupStore(ctx, url)
+		}})
+	if err != nil && restoreToTop.Replace(err.Error()) != err.Error() {
+		err = errors.New(restoreToTop.Replace(err.Error()))
+	}
+	return data, err
+}
