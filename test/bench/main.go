@@ -35,6 +35,9 @@
 //	history  how the time and the memory of quorumd backup history grow with the log
 //	undelete how the time of quorumd backup undelete grows; whether 100,000 keys cause an election
 //	verify   how much longer a write takes while the data is compared; what that adds to a leave
+//	top      how much longer a write takes while quorumd top reads 1 GB; whether a lease ends; its memory
+//	top-files
+//	         how the CPU time and the memory of quorumd top grow with the data
 //	compress how long a compressed backup takes, compared with etcdctl, zstd and an upload
 //	upload   the memory of an agent that uploads 200 MB and 2 GB to S3; how the time of a backup and
 //	         of a restore grows; a restore, compared with a download, zstd and etcdutl
@@ -127,6 +130,8 @@ var parts = []struct {
 	{"history", measureHistory},
 	{"undelete", measureUndelete},
 	{"verify", measureVerify},
+	{"top", measureTop},
+	{"top-files", measureTopFiles},
 	{"compress", measureCompress},
 	{"upload", measureUpload},
 	{"recover", measureRecover},
@@ -165,7 +170,7 @@ func newRoot() *cobra.Command {
 	f.IntSliceVar(&o.sizes, "sizes", []int{3, 5}, `cluster sizes for the parts "replace" and "stuck"`)
 	f.IntSliceVar(&o.waiters, "waiters", []int{100, 1000, 5000}, `numbers of waiting nodes for the part "lock"`)
 	f.IntVar(&o.mib, "mib", values, `size of the large database for the parts "defrag" and "recover", in MiB`)
-	f.Float64Var(&o.scale, "scale", 1, `factor for the sizes of the databases in the parts "backup", "history", "undelete", "verify", "compress" and "upload"`)
+	f.Float64Var(&o.scale, "scale", 1, `factor for the sizes of the databases in the parts "backup", "history", "undelete", "verify", "top", "top-files", "compress" and "upload"`)
 	f.StringVar(&o.etcd, "etcd", "3.6", "minor version of etcd; must be the name of a directory in test/etcd")
 	f.StringVar(&o.quorumd, "quorumd", "", "path of the agent's stripped binary (default: build the agent from this checkout)")
 	f.StringVar(&o.logs, "logs", "", "directory for the logs of all nodes (default: no logs)")
