@@ -213,7 +213,8 @@ func fromOutcomes(all map[string]model.Outcome, now time.Time) []Outcome {
 	var out []Outcome
 	for key, r := range all {
 		if r.Failures > 0 || now.Sub(r.Ended) <= keepOutcome {
-			out = append(out, Outcome{Key: key, Ended: r.Ended, Failures: r.Failures, Error: limitText(r.LastErr), Detail: limitText(r.Detail)})
+			defrag, isDefrag := r.Result.(model.Defragmentation)
+			out = append(out, Outcome{Key: key, Ended: r.Ended, Failures: r.Failures, Error: limitText(r.LastErr), Detail: limitText(r.Detail), Online: isDefrag && !defrag.Offline})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b Outcome) int {

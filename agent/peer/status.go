@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -309,6 +310,14 @@ type Outcome struct {
 	Failures int       `json:"failures"`
 	Error    string    `json:"error,omitempty"`
 	Detail   string    `json:"detail,omitempty"`
+	// Online reports whether etcd kept running during a defragmentation. Use [Outcome.WasOnline] to read it.
+	Online bool `json:"online,omitempty"`
+}
+
+// WasOnline reports whether the action was a defragmentation during which etcd kept running.
+func (o Outcome) WasOnline() bool {
+	const inOlderReleases = "online" // they have no field for it
+	return o.Online || o.Key == (model.Defragment{}).Key() && strings.HasPrefix(o.Detail, inOlderReleases)
 }
 
 // Fact describes one observation, for example the last read of the member list.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -141,7 +140,7 @@ func (a *app) sayIfOnline(ctx context.Context, own peer.Status, instance string)
 		a.ui.say("  It is unknown whether etcd kept running: %s", clean(err.Error()))
 	}
 	for _, o := range s.Decision.Outcomes {
-		if o.Key == (model.Defragment{}).Key() && strings.HasPrefix(o.Detail, model.DefragOnline("")) {
+		if o.WasOnline() {
 			a.ui.say("  The defragmentation was %s", clean(o.Detail))
 		}
 	}
