@@ -164,10 +164,7 @@ func (a *Agent) resultOf(ctx context.Context, act model.Action) (result model.Re
 		return model.Defragmentation{Why: act.Why}, a.deps.Members.Defragment(ctx, act.ClientURL)
 	case model.BuildSuccessor:
 		err = a.deps.Successor.Build(ctx, act)
-		if short := (model.ShortLog{}); errors.As(err, &short) {
-			return short, err
-		}
-		return model.Note(""), err
+		return model.BuildResult(err), err
 	case model.ReadLogEnd:
 		result, err = a.deps.Successor.LogEnd(ctx)
 	case model.ClaimData:

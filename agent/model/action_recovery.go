@@ -1,5 +1,7 @@
 package model
 
+import "errors"
+
 // ReadLogEnd reads the position of the last entry in the raft log of this node's stopped etcd. The
 // action's [Result] is a [LogEnd].
 type ReadLogEnd struct {
@@ -87,5 +89,25 @@ func (a FindBackup) Key() string           { return a.Kind() + "/" + a.Cluster.S
 func (FindBackup) ChangedSources() Sources { return 0 }
 func (FindBackup) VoteCost() VoteCost      { return LeavesVotes }
 
-// AlarmInData is the error of a [BuildSuccessor] that fails in the same way until a majority confirms the data.
+// DataAlarm is the error and the [Result] of a [BuildSuccessor] that fails in the same way until a majority
+// confirms the data.
+type DataAlarm struct{}
+
+// AlarmInData is the text of the error [DataAlarm].
 const AlarmInData = "etcd has raised a CORRUPT alarm for the data of this node"
+
+func (DataAlarm) Error() string { return AlarmInData }
+
+// Text implements [Result].
+func (DataAlarm) Text() string { return "" }
+
+// BuildResult returns the result of a [BuildSuccessor] that has ended with err.
+func BuildResult(err error) Result {
+	if short, ok := errors.AsType[ShortLog](err); ok {
+		return short
+	}
+	if errors.Is(err, DataAlarm{}) {
+		return DataAlarm{}
+	}
+	return nil
+}

@@ -1,6 +1,8 @@
 package policy
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -39,12 +41,13 @@ func TestBuildOfSurvivor(t *testing.T) {
 
 // TestRefusedBuildEnds checks that a survivor stops copying data that it can never use, but repeats other failures.
 func TestRefusedBuildEnds(t *testing.T) {
-	for cause, repeats := range map[string]bool{model.AlarmInData: false, "no space left on device": true} {
+	for err, repeats := range map[error]bool{fmt.Errorf("build: %w", model.DataAlarm{}): false, errors.New("no space left on device"): true} {
+		cause := err.Error()
 		cfg, st, v := lostView()
 		v.Record.Recovery = &model.Recovery{Lost: 9, Agreed: true, End: model.LogEnd{Term: 5, Index: 100}, Committed: 100}
 		v.Unit.Value, v.LocalEtcd = model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, model.Fact[model.LocalEtcd]{}
 		_, d := Next(cfg, st, v)
-		v.Outcomes[d.Action.Key()] = model.Outcome{Ended: t0.Add(-time.Hour), Failures: 3, LastErr: cause}
+		v.Outcomes[d.Action.Key()] = model.Outcome{Ended: t0.Add(-time.Hour), Failures: 3, LastErr: cause, Result: model.BuildResult(err)}
 		_, d = Next(cfg, st, v)
 		if _, builds := d.Action.(model.BuildSuccessor); builds != repeats || !strings.Contains(d.Summary.Cause, cause) {
 			t.Errorf("after three times %q: got the action %v and the summary %+v, want another attempt: %t, and the cause", cause, d.Action, d.Summary, repeats)

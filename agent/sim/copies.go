@@ -8,10 +8,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-var (
-	errCorrupt     = errors.New("etcdserver: corrupt cluster")
-	errAlarmInData = errors.New(model.AlarmInData)
-)
+var errCorrupt = errors.New("etcdserver: corrupt cluster")
 
 // Copy identifies the data of a member. The zero value is the data that the clients have written.
 type Copy struct {

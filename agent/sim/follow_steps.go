@@ -136,31 +136,31 @@ func (w *world) setTagByHand(command string) {
 	}
 }
 
-// The steps that a cause or an error can name in words.
+// The arguments of commands that a cause or an error can name.
 var (
 	saysAbandon = regexp.MustCompile(`--abandon ([a-z0-9,-]+)`)
 	setsTag     = regexp.MustCompile(`ResourceId=([^,]+),.*Value=([0-9a-f]+)`)
-	saysUnlist  = regexp.MustCompile(`(i-[a-z0-9]+)` + regexp.QuoteMeta(problem.NotInEC2))
 )
 
-// followWords does a step that a text of the machine's agent names, and reports whether there was one.
+// followWords does a step that a text of the machine's agent names, and reports whether there was one. It looks only
+// for values: a permission, a tag, an instance, a flag or a quoted error. The sentence around them does not matter.
 func (w *world) followWords(m *machine, s model.Summary, text string) bool {
 	gone := func(id model.InstanceID) bool { return w.machine(id).state == model.InstanceNotFound }
-	if strings.Contains(text, problem.NeedsTagging) && !w.follower.rolesCorrected {
+	if strings.Contains(text, "ec2:CreateTags") && !w.follower.rolesCorrected {
 		w.logf("", "an operator corrects the roles of the instances")
 		w.follower.rolesCorrected, w.awsFaultAt = true, w.now
 		return true
 	}
-	if strings.Contains(text, model.AlarmInData) && m.state == model.InstanceRunning && !m.disk.data.empty() {
+	if m.quotesDataAlarm(text) && m.state == model.InstanceRunning && !m.disk.data.empty() {
 		m.logf("an operator terminates it, as the error says")
 		m.terminate()
 		return true
 	}
-	if named := saysUnlist.FindStringSubmatch(text); named != nil && gone(model.InstanceID(named[1])) {
-		w.logf("", "an operator removes %s from the group's tag", named[1])
+	if unknown, ok := w.listedIn(text, gone); ok && strings.Contains(text, "quorumd:cluster-id") {
+		w.logf("", "an operator removes %s from the group's tag", unknown)
 		w.awsFaultAt = w.now
 		for _, g := range w.groups {
-			g.detached = slices.DeleteFunc(slices.Clone(g.detached), func(id model.InstanceID) bool { return string(id) == named[1] })
+			g.detached = slices.DeleteFunc(slices.Clone(g.detached), func(id model.InstanceID) bool { return id == unknown })
 			g.changed()
 		}
 		return true
@@ -176,6 +176,31 @@ func (w *world) followWords(m *machine, s model.Summary, text string) bool {
 		}
 	}
 	return false
+}
+
+// quotesDataAlarm reports whether text has the error of a build that the machine's agent has failed because of an alarm.
+func (m *machine) quotesDataAlarm(text string) bool {
+	if m.agent == nil {
+		return false
+	}
+	for _, o := range m.agent.View.Outcomes {
+		if o.Result == (model.DataAlarm{}) && strings.Contains(text, o.LastErr) {
+			return true
+		}
+	}
+	return false
+}
+
+// listedIn returns an instance that both text and the tag of a group name, and for which keep returns true.
+func (w *world) listedIn(text string, keep func(model.InstanceID) bool) (model.InstanceID, bool) {
+	for _, g := range w.groups {
+		for _, id := range g.detached {
+			if strings.Contains(text, string(id)) && keep(id) {
+				return id, true
+			}
+		}
+	}
+	return "", false
 }
 
 // decideAbout does what a person does with the words of the advice, and with the steps of quorumd explain. The

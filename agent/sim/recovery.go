@@ -52,10 +52,7 @@ func (a *agent) effectRecovery(act model.Action) (model.Result, error) {
 			return nil, err
 		}
 		err := m.buildSuccessor(act)
-		if short := (model.ShortLog{}); errors.As(err, &short) {
-			return short, err
-		}
-		return nil, err
+		return model.BuildResult(err), err
 	case model.FindBackup:
 		return a.w.backups.find(act.Cluster, m.id)
 	case model.ClaimData:
@@ -84,7 +81,7 @@ func (m *machine) buildSuccessor(act model.BuildSuccessor) error {
 	case !m.w.etcds.secret && m.cluster().refuses(m.version) != "":
 		return errOlderEtcd
 	case !act.Confirmed && m.underAlarm():
-		return errAlarmInData
+		return model.DataAlarm{}
 	}
 	m.agent.reportUse("a new cluster")
 	if m.disk.data.cluster == m.disk.record.Cluster { // otherwise the action is repeated

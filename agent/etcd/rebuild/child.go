@@ -132,9 +132,11 @@ type childError string
 
 func (e childError) Error() string { return string(e) }
 
-// Is lets callers recognize [ErrUncertain], although only its text has left the child.
+// Is lets callers recognize [ErrUncertain] and [ErrCorrupt], although only their text has left the child. The
+// child is the same program, so it has the same texts.
 func (e childError) Is(target error) bool {
-	return target == ErrUncertain && strings.Contains(string(e), target.Error())
+	isKnown := errors.Is(ErrUncertain, target) || errors.Is(ErrCorrupt, target)
+	return isKnown && strings.Contains(string(e), target.Error())
 }
 
 // Child reads a job from in, runs it and writes its steps to out.

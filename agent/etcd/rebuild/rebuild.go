@@ -264,8 +264,8 @@ func (j Job) finishDatabase(ctx context.Context, path string, report func(string
 }
 
 // ErrCorrupt means that etcd has raised a CORRUPT alarm for the data of this node.
-var ErrCorrupt = errors.New(model.AlarmInData + ", so the data can be wrong. " +
-	"If another instance has the data, terminate this one. If not, restore a backup on this node: quorumd restore FILE")
+var ErrCorrupt = fmt.Errorf("%w, so the data can be wrong. "+
+	"If another instance has the data, terminate this one. If not, restore a backup on this node: quorumd restore FILE", model.DataAlarm{})
 
 // source returns an empty database, the snapshot, or else the data in Dirs. It returns an error if the
 // data is from a newer etcd than the installed one, or than the etcd packages in this program support.

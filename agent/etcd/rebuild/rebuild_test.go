@@ -311,8 +311,9 @@ func TestCorrupt(t *testing.T) {
 		must(t, appendLog(&survivor, end, &etcdserverpb.InternalRaftRequest{ID: 1, Alarm: &etcdserverpb.AlarmRequest{
 			Action: etcdserverpb.AlarmRequest_ACTIVATE, Alarm: etcdserverpb.AlarmType_CORRUPT, MemberID: uint64(of)}}))
 		job := jobFor(&survivor, "successor")
-		if err := Run(ctx, job, func(string) {}); !errors.Is(err, want) {
-			t.Errorf("Run returned %v for a CORRUPT alarm of member %s, want %v", err, of, want)
+		err = RunChild(ctx, job, func(string) {})
+		if isAlarm := model.BuildResult(err) == (model.DataAlarm{}); !errors.Is(err, want) || isAlarm != (want != nil) {
+			t.Errorf("RunChild returned %v for a CORRUPT alarm of member %s, want %v", err, of, want)
 		}
 		data, err := datadir.Inspect(job.Dirs)
 		must(t, err)

@@ -90,12 +90,8 @@ const (
 	laterMissing = "; all later writes are missing"
 )
 
-// The details of a recovery that name a step of their own.
-const (
-	// NotInEC2 follows the id of an instance that the group's tag lists, but EC2 does not know.
-	NotInEC2     = " (EC2 does not know it; if it no longer exists, remove its id from the value of the group's tag quorumd:cluster-id, and keep the rest)"
-	NeedsTagging = "needs ec2:CreateTags and ec2:DescribeInstances"
-)
+// NotInEC2 follows the id of an instance that the group's tag lists, but EC2 does not know.
+const NotInEC2 = " (EC2 does not know it; if it no longer exists, remove its id from the value of the group's tag quorumd:cluster-id, and keep the rest)"
 
 // All voters are lost. Each step names the archive first, because after an interrupted recovery, its data can be newer than most backups.
 var (

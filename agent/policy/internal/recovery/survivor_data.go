@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
@@ -74,7 +73,7 @@ func buildData(p *know.Pass, rec model.Record, next *model.Proposal) model.Verdi
 	}
 	ver := p.Step(build, "building the data of cluster "+next.ClusterID().String())
 	// Each attempt copies the database, and only an operator can end this refusal.
-	refused := failures >= know.FailureLimit && strings.Contains(p.View.Outcomes[build.Key()].LastErr, model.AlarmInData)
+	refused := failures >= know.FailureLimit && p.View.Outcomes[build.Key()].Result == model.DataAlarm{}
 	if refused && !build.Confirmed {
 		ver.Action = nil
 	}
