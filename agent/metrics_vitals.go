@@ -61,6 +61,23 @@ var vitalGauges = []vitalGauge{
 		func(v model.Vitals) (float64, bool) { return v.Network.Loss.Value, v.Network.Loss.Known }),
 	newVitalGauge("network_large_packets_lost", "Other nodes that small packets reach, but packets of the full size do not.",
 		func(v model.Vitals) (float64, bool) { return float64(len(v.Network.LosesLarge)), true }),
+	newVitalGauge("etcd_request_seconds", "Typical time of a request in the last half minute: of the agent's linearizable read, or to apply a write if that takes longer.",
+		func(v model.Vitals) (float64, bool) { return v.Clients.Delay.Value.Seconds(), v.Clients.Delay.Known }),
+	newLoadGauge(model.LoadLeases, "Leases that begin or end in the cluster."),
+	newLoadGauge(model.LoadWatches, "Open watches of this member's clients."),
+	newLoadGauge(model.LoadLogins, "Logins with a password at this member."),
+	newLoadGauge(model.LoadWrites, "Puts and deletions in the cluster."),
+	newLoadGauge(model.LoadBytesWritten, "Bytes that clients send to this member."),
+	newLoadGauge(model.LoadBytesRead, "Bytes that this member sends to clients."),
+	newLoadGauge(model.LoadReads, "Reads that this member serves, also within transactions."),
+	newVitalGauge("etcd_db_growth_bytes_per_second", "How fast the database file grows beyond its largest earlier size.",
+		func(v model.Vitals) (float64, bool) { return v.Growth.Value.Rate, v.Growth.Known }),
+	newVitalGauge("etcd_db_full_in_seconds", "Time until the database file reaches its quota at that rate. Exists only while it grows.",
+		func(v model.Vitals) (float64, bool) { return v.Growth.Value.Left.Seconds(), v.Growth.Value.Left > 0 }),
+}
+
+func newLoadGauge(k model.LoadKind, help string) vitalGauge {
+	return newVitalGauge("etcd_"+k.String(), help, func(v model.Vitals) (float64, bool) { return v.Clients.Now.Value[k], v.Clients.Now.Known })
 }
 
 var (

@@ -34,6 +34,7 @@ type endpoint struct {
 	busy   int       // number of running calls
 	used   time.Time // end of the last call, or the last time when SetEndpoints listed the URL
 	failed bool      // the last call or probe failed, but not because etcd refused the request
+	read   timedRead // see Client.takeRead
 
 	quota     cached[int64] // only for members whose status has no quota
 	v2Keys    cached[bool]  // only for etcd 3.5

@@ -37,6 +37,7 @@ type memberMetrics struct {
 	committed, applied, quota              metric
 	syncs, syncSeconds, defragments        metric
 	compactionsBegun, compactions, compact metric
+	clientMetrics
 	// moves counts the requests to transfer the leadership.
 	moves metric
 	// links is zero without a series of activePeers. linksErr describes an invalid one.
@@ -78,7 +79,7 @@ func (m *memberMetrics) field(name []byte) *metric {
 	case "etcd_debugging_mvcc_compact_revision":
 		return &m.compact
 	}
-	return nil
+	return m.clientMetrics.field(name)
 }
 
 const (
@@ -106,6 +107,8 @@ func parseMetrics(r io.Reader) (memberMetrics, error) {
 			m.moves = parseValue(value)
 		case bytes.HasPrefix(line, []byte(activePeers+"{")):
 			m.addLink(string(series), parseValue(value))
+		default:
+			m.addLabeled(series, value)
 		}
 	}
 	if err := lines.Err(); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -29,18 +30,23 @@ func (c *Client) Probe(ctx context.Context, clientURL string) (model.Health, err
 	// The status and the read have a limit each, because on a slow disk, both wait for a sync.
 	ctx, cancel := context.WithTimeout(ctx, 2*c.timing.probe)
 	defer cancel()
+	began := time.Now()
 	err = e.do(ctx, c.timing.probe, func(ctx context.Context, e *endpoint) (err error) {
 		if st, err = e.maint.Status(ctx, url); err == nil {
 			h = health(st)
 		}
 		return err
 	})
-	if err == nil && !h.Learner {
+	if err != nil {
+		c.timeRead(e, began, err, false)
+	} else if !h.Learner {
+		began = time.Now()
 		rerr := e.do(ctx, c.timing.probe, func(ctx context.Context, e *endpoint) error {
 			_, err := e.cl.Get(ctx, c.keys().slots(), clientv3.WithCountOnly())
 			return err
 		})
 		h.Serves = rerr == nil
+		c.timeRead(e, began, rerr, h.Leader != 0)
 		if Classify(rerr) == Inconclusive {
 			err = rerr
 		}

@@ -12,6 +12,9 @@ func (h Health) HasRoom() bool {
 	return h.Quota > 0 && h.DBSize <= h.Quota-max(h.Quota/10, min(2<<20, h.Quota/4))
 }
 
+// NearQuota is the share of the quota from which the agents warn, even if the database does not grow.
+const NearQuota = 0.8
+
 // HasRoomIn is like HasRoom, for another quota.
 func (h Health) HasRoomIn(quota int64) bool {
 	h.Quota = quota

@@ -31,6 +31,8 @@ type Vitals struct {
 	RefusesFor time.Duration
 	Process    ProcessSigns
 	Network    NetworkSigns
+	Clients    ClientSigns
+	Growth     Sign[Growth]
 }
 
 // VitalsReport is another agent's report about the vital signs of its member.
@@ -100,6 +102,8 @@ type Lag struct {
 	// Time is how long the oldest of them has been committed, at least. It is 0 for a member that keeps up
 	// with a busy cluster, although Entries is not.
 	Time time.Duration
+	// Received is how many of the entries the member already has. An agent of an earlier release reports 0.
+	Received uint64
 }
 
 // Elections are the changes of the leader within [EventsCountFor].

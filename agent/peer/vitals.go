@@ -44,6 +44,9 @@ type Vitals struct {
 
 	ClosedPeerPorts   []model.InstanceID `json:"closed_peer_ports,omitempty"`
 	ClosedClientPorts []model.InstanceID `json:"closed_client_ports,omitempty"`
+
+	Clients Clients `json:"clients,omitzero"`
+	Growth  *Growth `json:"growth,omitempty"`
 }
 
 // Room is a number of bytes or inodes.
@@ -54,8 +57,9 @@ type Room struct {
 
 // Lag is how far a member is behind the cluster.
 type Lag struct {
-	Entries uint64  `json:"entries"`
-	Seconds float64 `json:"seconds"`
+	Entries  uint64  `json:"entries"`
+	Seconds  float64 `json:"seconds"`
+	Received uint64  `json:"received,omitempty"`
 }
 
 // OpenFiles is the number of etcd's open files, and its limit.
@@ -107,7 +111,7 @@ func fromVitals(v model.Vitals, age time.Duration) *Vitals {
 		AgeSeconds: max(0, age.Seconds()), Member: v.Member,
 		SyncSeconds: fromSign(v.Sync.Time, time.Duration.Seconds), SlowSeconds: v.Sync.SlowFor.Seconds(), HungSeconds: v.Sync.HungFor.Seconds(),
 		Space: fromSign(v.Disk.Space, fromRoom), Inodes: fromSign(v.Disk.Inodes, fromRoom), Write: v.Disk.Write, BelowReserve: v.Disk.BelowReserve,
-		Lag:           fromSign(v.Lag, func(l model.Lag) Lag { return Lag{l.Entries, l.Time.Seconds()} }),
+		Lag:           fromSign(v.Lag, func(l model.Lag) Lag { return Lag{l.Entries, l.Time.Seconds(), l.Received} }),
 		LostElections: v.Elections.Lost, LostAgoSeconds: v.Elections.LostAgo.Seconds(), Terms: v.Elections.Terms,
 		Exits:   Exits{e.Crashes, e.FailedStarts, e.Ago.Seconds(), e.Last.Cause, e.Last.Status, e.Last.Message},
 		Files:   fromSign(v.Files, func(f model.OpenFiles) OpenFiles { return OpenFiles(f) }),
@@ -117,6 +121,7 @@ func fromVitals(v model.Vitals, age time.Duration) *Vitals {
 		RoundTripSeconds: fromSign(v.Network.RoundTrip, time.Duration.Seconds), Loss: fromSign(v.Network.Loss, unchanged),
 		LossTo: v.Network.LossTo, LosesLarge: v.Network.LosesLarge,
 		ClosedPeerPorts: v.Network.ClosedPeerPorts, ClosedClientPorts: v.Network.ClosedClientPorts,
+		Clients: fromClients(v.Clients), Growth: fromSign(v.Growth, fromGrowth),
 	}
 }
 
@@ -142,7 +147,9 @@ func (s Status) vitals() *model.VitalsReport {
 		Sync:   model.SyncSigns{Time: toSign(w.SyncSeconds, validSpan), SlowFor: validSpan(w.SlowSeconds), HungFor: validSpan(w.HungSeconds)},
 		Disk: model.DiskSigns{Space: toSign(w.Space, room), Inodes: toSign(w.Inodes, room), BelowReserve: w.BelowReserve,
 			Write: knownWord(w.Write, model.WriteWorks, model.WriteReadOnly, model.WriteNoSpace, model.WriteIOError)},
-		Lag:       toSign(w.Lag, func(l Lag) model.Lag { return model.Lag{Entries: l.Entries, Time: validSpan(l.Seconds)} }),
+		Lag: toSign(w.Lag, func(l Lag) model.Lag {
+			return model.Lag{Entries: l.Entries, Time: validSpan(l.Seconds), Received: l.Received}
+		}),
 		Elections: model.Elections{Lost: count(w.LostElections), LostAgo: validSpan(w.LostAgoSeconds), Terms: count(w.Terms)},
 		Exits: model.Exits{Crashes: count(e.Crashes), FailedStarts: count(e.FailedStarts), Ago: validSpan(e.AgoSeconds),
 			Last: model.Exit{Cause: model.ExitCause(limitTo(string(e.Cause), maxExitText)), Status: limitTo(e.Status, maxExitText), Message: limitTo(e.Message, maxExitText)}},
@@ -152,6 +159,7 @@ func (s Status) vitals() *model.VitalsReport {
 			MemoryWait: toSign(w.MemoryWait, share), MemoryLimit: w.MemoryLimit},
 		Network: model.NetworkSigns{RoundTrip: toSign(w.RoundTripSeconds, validSpan), Loss: toSign(w.Loss, share), LosesLarge: validNodes(w.LosesLarge),
 			ClosedPeerPorts: validNodes(w.ClosedPeerPorts), ClosedClientPorts: validNodes(w.ClosedClientPorts)},
+		Clients: w.Clients.signs(), Growth: toSign(w.Growth, Growth.sign),
 	}
 	if len(w.LossTo) > 0 && len(w.LossTo) <= maxNodes {
 		v.Network.LossTo = map[model.InstanceID]float64{}

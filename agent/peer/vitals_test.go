@@ -15,7 +15,7 @@ func TestVitals(t *testing.T) {
 	const s = time.Second
 	all := model.Vitals{Member: 1, Sync: model.SyncSigns{Time: model.Measured(s / 2), SlowFor: 2 * s, HungFor: 3 * s},
 		Disk:      model.DiskSigns{Space: model.Measured(model.Room{Total: 9}), Inodes: model.Measured(model.Room{Free: 1, Total: 2}), BelowReserve: true, Write: model.WriteNoSpace},
-		Lag:       model.Measured(model.Lag{Entries: 4, Time: 5 * s}),
+		Lag:       model.Measured(model.Lag{Entries: 4, Time: 5 * s, Received: 3}),
 		Elections: model.Elections{Lost: 6, LostAgo: 7 * s, Terms: 8},
 		Exits:     model.Exits{Crashes: 9, FailedStarts: 10, Ago: 11 * s, Last: model.Exit{Cause: model.ExitPortTaken, Status: "exit status 1", Message: "discovery failed"}},
 		Files:     model.Measured(model.OpenFiles{Open: 12, Limit: 13}), Accepts: model.Measured(false), RefusesFor: 14 * s,
@@ -23,6 +23,8 @@ func TestVitals(t *testing.T) {
 		Network: model.NetworkSigns{RoundTrip: model.Measured(s / 4), Loss: model.Measured(0.4),
 			LossTo: map[model.InstanceID]float64{"i-0b": 0.4}, LosesLarge: []model.InstanceID{"i-0b"},
 			ClosedPeerPorts: []model.InstanceID{"i-0c"}, ClosedClientPorts: []model.InstanceID{"i-0d"}},
+		Clients: model.ClientSigns{Delay: model.Measured(s), SlowFor: 17 * s, Now: model.Measured(model.Loads{1, 2, 3, 4, 5, 6, 7.5}), Usual: model.Measured(model.Loads{})},
+		Growth:  model.Measured(model.Growth{Rate: 18, Left: 19 * s, Fills: true, By: model.FillingHistory}),
 	}
 	v := view()
 	if got := FromPass(v, decision(), Identity{}).Peer().Vitals; got != nil {

@@ -17,6 +17,8 @@ type History struct {
 	throttled             share
 	cpuWait, memoryWait   share
 	network               network
+	clients               clients
+	growth                growth
 }
 
 // Add takes the next sample, and returns the vital signs at its time.
@@ -25,7 +27,8 @@ func (h *History) Add(s Sample) model.Vitals {
 		*h = History{last: Sample{Crashes: h.last.Crashes, FailedStarts: h.last.FailedStarts}}
 	}
 	v := model.Vitals{Member: s.Member, Sync: h.syncs.add(s), Disk: s.Disk, Lag: h.lag.add(s), Elections: h.elections.add(s),
-		Exits: h.addExits(s), Files: s.Files, Network: h.network.add(s)}
+		Exits: h.addExits(s), Files: s.Files, Network: h.network.add(s), Growth: h.growth.add(s)}
+	v.Clients = h.clients.add(s, v.Network.RoundTrip.Value)
 	if !s.Planned {
 		v.Accepts = s.Accepts
 	}
@@ -97,6 +100,8 @@ type timed[T any] struct {
 }
 
 func (w *window[T]) add(now time.Time, value T) { *w = append(*w, timed[T]{now, value}) }
+
+func (w window[T]) newest() timed[T] { return w[len(w)-1] }
 
 // keep forgets the values that are older than a length of time.
 func (w *window[T]) keep(now time.Time, length time.Duration) {

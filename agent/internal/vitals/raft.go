@@ -36,7 +36,8 @@ func (h *lag) add(s Sample) model.Sign[model.Lag] {
 		return model.Measured(model.Lag{})
 	}
 	committed := max(s.Committed, h.marks[len(h.marks)-1].value)
-	return model.Measured(model.Lag{Entries: committed - etcd.Applied, Time: s.At.Sub(h.marks[0].at)})
+	received := min(max(etcd.Committed, etcd.Applied), committed) - etcd.Applied
+	return model.Measured(model.Lag{Entries: committed - etcd.Applied, Time: s.At.Sub(h.marks[0].at), Received: received})
 }
 
 // moveWithin is the longest time between a request to transfer the leadership and the sample that shows the

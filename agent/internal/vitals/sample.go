@@ -20,6 +20,9 @@ type Sample struct {
 	Leads bool
 	// Committed is the highest index that any member had committed before Etcd was read.
 	Committed uint64
+	// Read is the time of the agent's linearizable read since the last sample, or of its vain wait for one. It is
+	// unknown while the member has no leader.
+	Read model.Sign[time.Duration]
 
 	Disk model.DiskSigns
 	// OwnSync is the time of a sync by the agent that has ended since the last sample.
@@ -49,8 +52,22 @@ type Counters struct {
 	Syncs    uint64
 	SyncTime time.Duration
 	// Moves is the total number of requests to this member to transfer the leadership.
-	Moves   uint64
-	Applied uint64
+	Moves uint64
+	// Committed and Applied are the member's own indices.
+	Committed, Applied uint64
+	// Applies is the total number of applied requests, and ApplyTime their total time.
+	Applies   uint64
+	ApplyTime time.Duration
+	// Load has totals, except for the watches.
+	Load     model.Loads
+	Database Database
+}
+
+// Database describes a member's keys and its file. Puts and PutBytes are totals.
+type Database struct {
+	Size, InUse, Quota        int64
+	Keys, Revision, Compacted int64
+	Puts, PutBytes            float64
 }
 
 // Process is what the kernel shows about etcd's process. The times are totals.

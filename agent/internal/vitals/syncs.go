@@ -1,20 +1,15 @@
 package vitals
 
 import (
-	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
 )
 
 const (
-	// minSyncSamples keeps one slow sync from being the median.
-	minSyncSamples = 3
 	// idleAfter is how long etcd must have made no sync until the agent's own syncs count. A limit
 	// on etcd's unit does not slow the agent, so etcd's samples are the better ones.
 	idleAfter = 20 * time.Second
-	// fastToEnd is the number of fast samples in a row that end a slow period.
-	fastToEnd = 2
 )
 
 // syncs is the history of the syncs of etcd's log.
@@ -23,9 +18,7 @@ type syncs struct {
 	etcdAt   time.Time            // when etcd last had a sample
 	etcdSlow bool                 // whether that sample was slow
 	samples  window[time.Duration]
-	// firstSlow and lastSlow are the ends of the present slow period, or zero. fast counts the samples after it.
-	firstSlow, lastSlow time.Time
-	fast                int
+	slow     period
 }
 
 func (h *syncs) add(s Sample) model.SyncSigns {
@@ -37,14 +30,14 @@ func (h *syncs) add(s Sample) model.SyncSigns {
 	}
 	if took.Known && !s.Planned {
 		h.samples.add(s.At, took.Value)
-		h.notePeriod(s.At, took.Value > model.SlowSync)
+		h.slow.add(s.At, took.Value > model.SlowSync)
 	}
 	if h.samples.keep(s.At, time.Minute); len(h.samples) == 0 {
-		h.firstSlow, h.lastSlow = time.Time{}, time.Time{}
+		h.slow = period{}
 	}
-	out := model.SyncSigns{Time: h.median(), HungFor: s.HungFor}
+	out := model.SyncSigns{Time: median(h.samples), HungFor: s.HungFor}
 	if out.Time.Value > model.SlowSync {
-		out.SlowFor = h.lastSlow.Sub(h.firstSlow)
+		out.SlowFor = h.slow.length()
 	}
 	return out
 }
@@ -67,25 +60,4 @@ func (h *syncs) ofEtcd(s Sample) model.Sign[time.Duration] {
 		return model.Sign[time.Duration]{}
 	}
 	return model.Measured(max(0, is.SyncTime-was.SyncTime) / time.Duration(is.Syncs-was.Syncs))
-}
-
-func (h *syncs) notePeriod(now time.Time, slow bool) {
-	if slow {
-		h.firstSlow, h.lastSlow, h.fast = model.FirstOf(h.firstSlow, now), now, 0
-	} else if h.fast++; h.fast >= fastToEnd {
-		h.firstSlow, h.lastSlow = time.Time{}, time.Time{}
-	}
-}
-
-// median returns the lower one of two middle samples.
-func (h *syncs) median() model.Sign[time.Duration] {
-	if len(h.samples) < minSyncSamples {
-		return model.Sign[time.Duration]{}
-	}
-	sorted := make([]time.Duration, len(h.samples))
-	for i, s := range h.samples {
-		sorted[i] = s.value
-	}
-	slices.Sort(sorted)
-	return model.Measured(sorted[(len(sorted)-1)/2])
 }

@@ -1,0 +1,67 @@
+package etcd
+
+import (
+	"strings"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumd/quorumd/agent/internal/vitals"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
+)
+
+// TestSampleCountsClients compares the counters of a real etcd with what the test has asked of it.
+func TestSampleCountsClients(t *testing.T) {
+	t.Parallel()
+	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
+	m, ctx := cl.Member("i-a"), testContext(t)
+	client := clientOf(t, m, cl.ClientURLs())
+	sample := func() vitals.Sample {
+		s, err := client.Sample(ctx, Ports{Client: m.ClientURL, Metrics: m.MetricsURL})
+		must(t, err)
+		return s
+	}
+	app, err := clientv3.New(clientv3.Config{Endpoints: cl.ClientURLs()})
+	must(t, err)
+	defer app.Close()
+	before := sample().Etcd.Value
+
+	lease, err := app.Grant(ctx, 60)
+	must(t, err)
+	_, err = app.Revoke(ctx, lease.ID)
+	must(t, err)
+	<-app.Watch(ctx, "other", clientv3.WithCreatedNotify())
+	const size = 50_000
+	for _, key := range []string{"a", "b", "b"} {
+		_, err = app.Put(ctx, key, strings.Repeat("x", size))
+		must(t, err)
+	}
+	_, err = app.Get(ctx, "a")
+	must(t, err)
+	if _, err = app.Authenticate(ctx, "nobody", "secret"); err == nil {
+		t.Fatal("etcd has accepted a login without authentication")
+	}
+
+	after := sample()
+	c := after.Etcd.Value
+	want := model.Loads{model.LoadLeases: 2, model.LoadWatches: 1, model.LoadLogins: 1, model.LoadWrites: 3, model.LoadBytesWritten: 3 * size, model.LoadBytesRead: size, model.LoadReads: 1}
+	for k := range model.NumLoadKinds {
+		if got := c.Load[k] - before.Load[k]; got < want[k] || got > want[k]*1.02 {
+			t.Errorf("%s has grown by %v, want %v", k, got, want[k])
+		}
+	}
+	db, was := c.Database, before.Database
+	if db.Keys-was.Keys != 2 || db.Revision-was.Revision != 3 || db.PutBytes-was.PutBytes != 3*(size+1) || db.Size == 0 || db.InUse == 0 || db.Quota == 0 {
+		t.Errorf("the database has changed from %+v to %+v", was, db)
+	}
+	if c.Applies < before.Applies+5 || c.ApplyTime <= before.ApplyTime || c.Committed < c.Applied {
+		t.Errorf("the counters have changed from %+v to %+v", before, c)
+	}
+
+	_, err = client.Probe(ctx, m.ClientURL)
+	must(t, err)
+	if first, second := sample().Read, sample().Read; after.Read.Known || first.Value <= 0 || second.Known {
+		t.Errorf("the reads before and after one probe are %v, %v and %v, want only the second one", after.Read, first, second)
+	}
+}
