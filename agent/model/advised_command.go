@@ -19,6 +19,7 @@ const (
 	CmdDoctor
 	CmdListBackups
 	CmdJournal
+	CmdTop
 
 	firstChange
 )
@@ -57,6 +58,7 @@ var commandWords = [NumCommandKinds]string{
 	CmdDoctor:          "quorumd doctor",
 	CmdListBackups:     "quorumd backup list",
 	CmdJournal:         "journalctl -u",
+	CmdTop:             "quorumd top",
 	CmdStartUnit:       "systemctl start",
 	CmdRestartUnit:     "systemctl restart",
 	CmdReleaseLock:     "quorumd lock release",

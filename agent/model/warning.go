@@ -81,6 +81,7 @@ const (
 	WarnClockWrong       = "ClockWrong"
 	WarnDiskFailing      = "DiskFailing"
 	WarnDiskSlow         = "DiskSlow"
+	WarnEtcdSlow         = "EtcdSlow"
 	WarnLeaderFlapping   = "LeaderFlapping"
 	WarnMemberLagging    = "MemberLagging"
 	WarnNetworkSlow      = "NetworkSlow"

@@ -16,6 +16,7 @@ func withOlderAgent(older model.InstanceID, sizes ...int64) *fullNode {
 	delete(v.Peers, "i-2")
 	v.Self.Instance, v.Self.PeerURL, v.Self.ClientURL = "i-2", "https://2:2380", "https://2:2379"
 	v.Record.Instance, v.Record.Member, v.Data.Value.Member = "i-2", 2, 2
+	changeHealth(v, func(h *model.Health) { h.DBInUse /= 2 })
 	changePeer(v, older, func(o *model.Peer) { o.IgnoresPause = true })
 	return n
 }

@@ -174,7 +174,7 @@ func TestFullSummary(t *testing.T) {
 		publishSpace(&n.v, model.SpaceReport{Defragmented: compacted, StillFull: true}, "i-2", "i-3")
 	}
 	for want, prepare := range map[string]func(*fullNode){
-		"Wait until the agents have defragmented":                                 func(*fullNode) {},
+		"Wait until the agents have defragmented":                                 func(n *fullNode) { changeHealth(&n.v, func(h *model.Health) { h.DBInUse /= 2 }) },
 		"older revisions: ETCDCTL_ENDPOINTS=https://1:2379 etcdctl compaction 50": func(n *fullNode) { defragmented(n, 1) },
 		"live data fills the quota: after a compaction and a defragmentation, ":   func(n *fullNode) { defragmented(n, 50) },
 		"of i-1 has 101.7 MB of 104.9 MB; Delete keys":                            func(n *fullNode) { defragmented(n, 50) },
@@ -201,7 +201,7 @@ func TestSpaceWarnings(t *testing.T) {
 		disk, want         string
 	}{
 		{79, 79, 100, "", ""},
-		{80, 80, 100, "", "NearQuota: the database of i-2 has 80 % of its quota of 104.9 MB, and etcd refuses writes at 100 %; 83.9 MB are in use; compact"},
+		{80, 80, 100, "", "NearQuota: the database of i-2 has 80 % of its quota of 104.9 MB; 83.9 MB are in use; compact"},
 		{90, 20, 100, "", "21.0 MB are in use; to free the rest, run: quorumd defrag --all"},
 		{90, 90, 0, "", ""},
 		{10, 10, 100, "/d has too little", "NoRecoverySpace: /d has too little; after a loss of the quorum"},

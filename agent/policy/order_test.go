@@ -31,11 +31,11 @@ func TestOrderOfWarnings(t *testing.T) {
 		arrange       []func(*scene)
 		first, second string
 	}{
-		"a filling database": {[]func(*scene){(*scene).nearQuota}, `^ok: 3 of 3 .*but the database of .* has 90 % of its quota`, `^Compact .*: quorumd explain NearQuota$`},
+		"a filling database": {[]func(*scene){(*scene).nearQuota}, `^ok: 3 of 3 .*but the database of .* has 90 % of its quota`, `^Compact .*: quorumd top$`},
 		"an expired client":  {[]func(*scene){(*scene).clientCertificateEnded}, `^ok: .*but the certificate of billing expired`, `^Issue it again.*: quorumd certificate --forget billing$`},
 		"the heavier one":    {[]func(*scene){(*scene).lacksHooks}, `^ok: .*has no terminate hook`, `^For the steps, run: quorumd explain NoTerminateHook$`},
 		"two outages": {[]func(*scene){(*scene).lacksHooks, (*scene).nearQuota, (*scene).clientCertificateEnded},
-			`^ok: .*90 % of its quota.*; warning ClientCertificateExpiring`, `explain NearQuota$`},
+			`^ok: .*90 % of its quota.*; warning ClientCertificateExpiring`, `quorumd top$`},
 		"an accepted one":         {[]func(*scene){(*scene).lacksHooks, accept(model.WarnNoTerminateHook)}, `has no launch hook`, `explain NoLaunchHook$`},
 		"all are accepted":        {[]func(*scene){(*scene).nearQuota, accept(model.WarnNearQuota)}, `^ok: .*1 can fail without an outage$`, `^: $`},
 		"an outage behind a wait": {[]func(*scene){(*scene).nearQuota, (*scene).thirdIsDown}, `^at-risk: 2 of 3 .*i-3 does not respond; warning NearQuota: the database of i-1 has 90 %`, `^Wait`},

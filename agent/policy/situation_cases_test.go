@@ -78,6 +78,10 @@ var situationCases = map[string]struct {
 		})
 		s.lasts(2 * time.Minute)
 	}},
+	"LoadRisen": {`^ok.*but etcd on i-3 is slow .*: clients have 60000 watches`, `run on i-3: quorumd top$`, func(s *scene) {
+		s.clientsOf(time.Second, 2*time.Minute, model.Loads{model.LoadWatches: 60000}, "i-3")
+		s.lasts(time.Minute)
+	}},
 	"MemoryShort": {`^ok.*i-3 is short of memory`, `^Raise MemoryMax=`, func(s *scene) {
 		s.thirdHas(func(v *model.Vitals) { v.Process.MemoryWait, v.Process.MemoryLimit = model.Measured(0.6), 50e6 })
 		s.lasts(2 * time.Minute)
@@ -118,6 +122,10 @@ var situationCases = map[string]struct {
 	"MemberLagging": {`^ok.*i-3 lags about 40s behind the leader$`, `^The cause is unknown`, func(s *scene) {
 		s.thirdHas(func(v *model.Vitals) { v.Lag = model.Measured(model.Lag{Entries: 20, Time: 42 * time.Second}) })
 		s.lasts(2 * time.Minute)
+	}},
+	"EtcdSlow": {`^ok.*but etcd on i-3 is slow .*, although no load has risen$`, `^The cause is unknown.*quorumd top$`, func(s *scene) {
+		s.clientsOf(time.Second, 2*time.Minute, model.Loads{}, "i-3")
+		s.lasts(time.Minute)
 	}},
 	"DiskNearlyFull": {`^ok.*the disk of i-3 is nearly full \(about 4 KB left\)`, `before etcd stops`, func(s *scene) {
 		s.thirdHas(func(v *model.Vitals) { v.Disk.Space = model.Measured(model.Room{Free: 4096, Total: 1e9}) })
@@ -245,14 +253,21 @@ var situationCases = map[string]struct {
 		s.full(model.SpaceReport{})
 		s.thirdIsDown()
 	}},
+	"FullOfNewKeys": {"^down.*i-2 is full, mostly with live data$", `^Delete keys, and then compact .*compaction 50.*quorumd top$`, func(s *scene) {
+		s.full(model.SpaceReport{})
+		s.allGrow(model.Growth{By: model.FillingLive})
+	}},
 	"FullNeedsDefrag": {"^down.*i-2 is full$", "quorumd defrag --all", func(s *scene) { s.full(model.SpaceReport{NeedsRequest: true}) }},
 	"FullAndDataDiffers": {"^down.*i-2 is full.*, and .*i-3", "quorumd rejoin", func(s *scene) {
 		s.confirm("AAB")
 		s.full(model.SpaceReport{Turn: true})
 		s.lasts(2 * time.Hour)
 	}},
-	"FullDefragPending": {"^down.*i-2 is full", "^Wait until the agents have defragmented", func(s *scene) { s.full(model.SpaceReport{Turn: true}) }},
-	"FullOfHistory":     {"^down.*i-2 is full$", "etcdctl compaction 50", func(s *scene) { s.full(model.SpaceReport{Defragmented: 1, StillFull: true}) }},
+	"FullOfHistory": {"^down.*i-2 is full$", "etcdctl compaction 50", func(s *scene) { s.full(model.SpaceReport{Defragmented: 1, StillFull: true}) }},
+	"FullDefragPending": {"^down.*i-2 is full", "^Wait until the agents have defragmented", func(s *scene) {
+		s.full(model.SpaceReport{Turn: true})
+		s.changeHealth(func(h *model.Health) { h.DBInUse = 50 << 20 })
+	}},
 	"FullQuotaUnknown": {"^down.*its quota cannot be read", "^If the quota is higher", func(s *scene) {
 		s.fullAfterCompaction()
 		changeHealth(&s.view, func(h *model.Health) { h.Quota = 0 }, 2)

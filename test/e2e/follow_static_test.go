@@ -200,6 +200,8 @@ func (s staticStep) cannotCompare() {
 var compactionFirst = regexp.MustCompile(`\((ETCDCTL_.* etcdctl compaction \d+)\)`)
 
 func (s staticStep) fullDatabase() {
+	s.c.run("for i in $(seq 14); do " + writeMegabyte + "; done")
+	s.expect(s.follow(s.a.Host, model.CmdTop, "% of its quota"), "filling")
 	s.c.refuses("while true; do "+writeMegabyte+"; done", "database space exceeded")
 	s.awaitOnAll(model.CmdDefragAll, "is full")
 	// A worker that already runs would check etcd only once a minute.

@@ -56,10 +56,15 @@ var (
 
 // A database is full, or nearly so.
 var (
-	NearQuota = warning("NearQuota", Outage, databaseFull, "the database of {node} has {count} % of its quota of {size}[, and etcd refuses writes at 100 %][; {size2} are in use]",
-		decide("Compact etcd's history or delete keys, or raise the quota", "")).
-		explained("A member's database file has reached 80 % of that member's quota. At 100 %, etcd refuses all writes.", "Run `quorumd status`, which shows how much of the file is in use. If much of it is free, run `quorumd defrag --all`. Otherwise set `etcd.compaction`, delete keys, or raise `etcd.quota` (docs/runbook.md, The database is full).")
-	FreePages    = NearQuota.or(NearQuota.Cause, decide("To free the rest, run", defragAll))
+	NearQuota = warning("NearQuota", Outage, databaseFull, nearQuota+"[; {size2} are in use]",
+		decide("Compact etcd's history or delete keys, or raise the quota. To see what fills the database, run", top)).
+		explained("A member's database file has reached 80 % of that member's quota. Or it has used half of the room that it had within the last day, and still grows. At 100 %, etcd refuses all writes.", "Run `quorumd top`, which shows the keys with the most live data and history. Delete live data, or raise `etcd.quota`. Compact history, and stop the client that rewrites its keys, or shorten `etcd.compaction`. If much of the file is free, run `quorumd defrag --all` (docs/runbook.md, The database is full).").
+		withOwner("Run `quorumd top`, which shows the keys with the most live data and history. Delete live data, or raise `--quota-backend-bytes` on one node at a time: with kubeadm, in `etcd.yaml`. Compact history, and stop the client that rewrites its keys. If much of the file is free, run `quorumd defrag --all` (docs/runbook.md, The database is full).")
+	FreePages     = NearQuota.or(NearQuota.Cause, decide("To free the rest, run", defragAll))
+	FillsWithKeys = NearQuota.or(nearQuota+"[; most of it is live data]",
+		decide("Stop the client that adds keys, and delete them, or raise the quota. To see which keys, run", top))
+	FillsWithHistory = NearQuota.or(nearQuota+"[; most of it is history]",
+		decide("Stop the client that rewrites keys, and then compact the history ({command}). To see which keys, first run", top))
 	NoSpaceAlarm = warning("NoSpaceAlarm", 0, databaseFull, "the database of member {id} ({node}) is full, so etcd refuses writes", nextStepInStatus).
 			withOwner("Run `quorumd status`, which names the next step. (1) Compact etcd's history with the command that it prints. (2) Run `quorumd defrag --all`. (3) If live data fills the quota, delete keys and compact again. Or raise `--quota-backend-bytes` on one node at a time: with kubeadm, in `etcd.yaml`. (4) If the quota cannot be read, run `etcdctl alarm disarm`.")
 
@@ -75,11 +80,15 @@ var (
 	DefragStalls       = stalled("{node} is not defragmented", "{node}")
 	FullAndDataDiffers = situation("FullAndDataDiffers", "DataDiffers", wrongData, "{text}, and {text2}", none)
 	FullOfHistory      = situation("FullOfHistory", "NoSpaceAlarm", databaseFull, full,
-		decide("Compact etcd's history. That ends the alarm only if history fills the database, and not live keys. Clients can then no longer read older revisions", given))
+		decide("Compact etcd's history. That ends the alarm only if history fills the database, and not live keys, which 'quorumd top' shows. Clients can then no longer read older revisions", given))
+	FullOfRewrites = FullOfHistory.or(full+"[, mostly with the history of rewritten keys]",
+		decide("Stop the client that rewrites the keys that 'quorumd top' shows. Then compact the history. Clients can then no longer read older revisions", given))
+	FullOfNewKeys = situation("FullOfNewKeys", "NoSpaceAlarm", databaseFull, full+"[, mostly with live data]",
+		decide("Delete keys, and then compact the history ({command}). Or raise the quota. "+seeKeys, top))
 	FullQuotaUnknown = situation("FullQuotaUnknown", "NoSpaceAlarm", databaseFull, "the database of {node} has {size} after a compaction and a defragmentation, and its quota cannot be read",
 		stepsIn("If the quota is higher, end the alarm yourself. Otherwise delete keys, or raise the quota", "NoSpaceAlarm"))
 	FullOfLiveData = situation("FullOfLiveData", "NoSpaceAlarm", databaseFull, "live data fills the quota: after a compaction and a defragmentation, the database of {node} has {size} of {size2}",
-		stepsIn("Delete keys, and quorumd status then prints the next compaction. Or raise the quota", "NoSpaceAlarm"))
+		decide("Delete keys, and quorumd status then prints the next compaction. Or raise the quota. "+seeKeys, top))
 	FullAfterDeletions = FullOfLiveData.or(FullOfLiveData.Cause+"[; keys that were deleted since then keep their space until the next compaction]",
 		stepsIn("When you have deleted enough keys, compact again ({command}). Or raise the quota", "NoSpaceAlarm"))
 	NoLongerFull = situation("NoLongerFull", "NoSpaceAlarm", databaseFull, "the NOSPACE alarm is still active, although no database is full any more", wait("Wait, because the agents end the alarm"))
@@ -87,7 +96,17 @@ var (
 	EndForOlder  = run("An agent of an older release may never end the alarm, so end it yourself", given)
 )
 
+// The time that a growing database has left.
 const (
+	FullInDays    say.Phrase = "{count} days"
+	FullInHours   say.Phrase = "{count} hours"
+	FullInMinutes say.Phrase = "{count} minutes"
+	FullInSeconds say.Phrase = "{count} seconds"
+)
+
+const (
+	nearQuota    = "the database of {node} has {count} % of its quota of {size}[, and is full in about {text}]"
+	seeKeys      = "To see which keys fill it, run"
 	defragAll    = "quorumd defrag --all"
 	compactFirst = "Compact etcd's history ({command}), unless that has just happened. Then "
 )

@@ -136,6 +136,7 @@ const (
 	noConnections  = "no-new-client-can-connect"
 	badNetwork     = "the-network-is-faulty"
 	lagging        = "a-member-lags"
+	slowEtcd       = "etcd-is-slow"
 	flapping       = "the-leader-keeps-changing"
 	wrongClock     = "a-clock-is-wrong"
 	badCertificate = "a-certificate-is-rejected"

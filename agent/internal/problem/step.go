@@ -54,6 +54,7 @@ const (
 	newAgent      = "systemctl restart quorumd"
 	status        = "quorumd status"
 	doctor        = "quorumd doctor"
+	top           = "quorumd top"
 	restartAll    = "quorumd restart --all"
 	forceElection = "quorumd force-election"
 	rejoin        = "quorumd rejoin"

@@ -1,15 +1,20 @@
 package report
 
 import (
+	"strconv"
+	"time"
+
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/trouble"
 )
 
-// quotaWarning warns about the database that is nearest to its quota, from 80 % on. etcd compares the
-// size of the file with the quota, even if most of the file is free.
+// quotaWarning warns about the database that is nearest to its quota: from 80 % on, and earlier if it fills fast.
+// etcd compares the size of the file with the quota, even if most of the file is free.
 func quotaWarning(p *know.Pass, w *warn.List) {
 	if p.NoSpace() {
 		return
@@ -22,19 +27,45 @@ func quotaWarning(p *know.Pass, w *warn.List) {
 			fullest, share = m, float64(h.DBSize)/float64(h.Quota)
 		}
 	}
-	if share < nearQuota {
+	if share < earliestWarning {
 		return
 	}
-	h := p.View.Health[fullest.ID].Value
-	found := problem.NearQuota
-	if float64(h.DBInUse) < nearQuota*float64(h.Quota) {
-		found = problem.FreePages
+	h, g := p.View.Health[fullest.ID].Value, trouble.GrowthOf(p, fullest.ID)
+	if share < model.NearQuota && !g.Fills {
+		return
 	}
-	w.Add(found, say.Node(p.MemberName(fullest.ID)), say.Count(int(100*share)), say.Size(h.Quota), say.Size(h.DBInUse))
+	found := problem.NearQuota
+	isMostlyUsed := float64(h.DBInUse) > 0.85*float64(h.DBSize) || float64(h.DBInUse) >= model.NearQuota*float64(h.Quota)
+	switch {
+	case !isMostlyUsed:
+		found = problem.FreePages
+	case g.By == model.FillingLive:
+		found = problem.FillsWithKeys
+	case g.By == model.FillingHistory:
+		found = problem.FillsWithHistory
+	}
+	w.Add(found, say.Node(p.MemberName(fullest.ID)), say.Count(int(100*share)), say.Size(h.Quota), say.Size(h.DBInUse), timeLeft(g.Left),
+		advice.Etcdctl(p, model.CmdCompact.With(strconv.FormatInt(h.Revision, 10))))
 }
 
-// nearQuota is the share of the quota at which the agents begin to warn.
-const nearQuota = 0.8
+// earliestWarning is the share of the quota below which no database has used half of its room.
+const earliestWarning = 0.5
+
+// timeLeft rounds down to one unit. Nobody can act on more than a month.
+func timeLeft(left time.Duration) say.Text {
+	const day = 24 * time.Hour
+	switch {
+	case left == 0 || left > 30*day:
+		return say.Text{}
+	case left >= 2*day:
+		return problem.FullInDays.With(say.Count(int(left / day)))
+	case left >= 2*time.Hour:
+		return problem.FullInHours.With(say.Count(int(left / time.Hour)))
+	case left >= 2*time.Minute:
+		return problem.FullInMinutes.With(say.Count(int(left / time.Minute)))
+	}
+	return problem.FullInSeconds.With(say.Count(max(5, int(left/time.Second)/5*5)))
+}
 
 // recoverySpaceWarning warns while there is still time to enlarge the disk.
 func recoverySpaceWarning(p *know.Pass, w *warn.List) {

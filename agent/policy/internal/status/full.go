@@ -10,6 +10,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/trouble"
 )
 
 // This file has what a NOSPACE alarm can wait for.
@@ -139,10 +140,46 @@ func fullAndDifference(a *adviser) cause {
 // ones, because leases that expire create revisions all the time.
 func isNotCompacted(a *adviser) bool { return a.fullHealth().Compacted < a.State.Space.Revision }
 
-func historyCause(a *adviser) cause { return a.is(problem.FullOfHistory, a.fullest()).down() }
-func compactHistory(a *adviser) model.NextStep {
-	return a.Advise(problem.FullOfHistory.Step, a.compaction())
+// isInUse reports whether the member would have no room even without its free pages. That size shows a compaction
+// only after the next write.
+func isInUse(a *adviser) bool {
+	h := a.fullHealth()
+	h.DBSize = h.DBInUse
+	return h.Quota > 0 && !h.HasRoom()
 }
+
+// needsCompaction reports whether a defragmentation alone has not helped, or will not.
+func needsCompaction(a *adviser) bool {
+	state := a.firstToSolve().State
+	return isNotCompacted(a) && (state == model.SpaceStillFull || state == model.SpacePending && isInUse(a))
+}
+
+func (a *adviser) filling() model.Filling {
+	return trouble.GrowthOf(a.Pass, a.firstToSolve().Member).By
+}
+
+// needsDeletions reports whether not even a compaction will help. That is an estimate, so it never keeps an operator
+// who has compacted from the defragmentation that proves it.
+func needsDeletions(a *adviser) bool {
+	isUnchanged := a.firstToSolve().State == model.SpacePending && a.fullHealth().Revision <= a.State.Space.Revision
+	isLive := isInUse(a) && a.filling() == model.FillingLive
+	return isLive && (isNotCompacted(a) || isUnchanged) && !dataDiffers(a)
+}
+
+func newKeysCause(a *adviser) cause { return a.is(problem.FullOfNewKeys, a.fullest()).down() }
+func deleteAndCompact(a *adviser) model.NextStep {
+	return a.Advise(problem.FullOfNewKeys.Step, a.compaction())
+}
+
+func (a *adviser) history() *problem.Problem {
+	if a.filling() == model.FillingHistory {
+		return problem.FullOfRewrites
+	}
+	return problem.FullOfHistory
+}
+
+func historyCause(a *adviser) cause            { return a.is(a.history(), a.fullest()).down() }
+func compactHistory(a *adviser) model.NextStep { return a.Advise(a.history().Step, a.compaction()) }
 
 func quotaIsUnknown(a *adviser) bool { return a.fullHealth().Quota == 0 }
 

@@ -1,6 +1,7 @@
 package trouble
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -79,7 +80,7 @@ func (s *survey) find(k *kind) (t know.Trouble) {
 		if t.Nodes == nil {
 			t = know.Trouble{Kind: k.Problem, Effect: k.effect, Reason: model.Reason(k.Reason), Warns: k.warns, Local: k.isLocal, Step: s.Config.Advise(f.Step, values...)}
 			if t.Step.Kind != model.StepNothing && k.Problem != problem.UserMissing { // any node can add the user
-				t.Step.Node = n.id
+				t.Step.Node = cmp.Or(f.stepOn, n.id)
 			}
 		}
 		t.Nodes, causes = append(t.Nodes, n.id), append(causes, say.Statement{Node: n.name, Text: f.Cause.With(values...)})
@@ -160,6 +161,16 @@ func nodeOf(p *know.Pass, v know.MemberReport) node {
 		n.Vitals = signs
 	}
 	return n
+}
+
+// GrowthOf returns how a voter's database grows, or zero if its agent does not report that.
+func GrowthOf(p *know.Pass, member model.MemberID) model.Growth {
+	for _, n := range voters(p) {
+		if n.member.ID == member {
+			return n.Growth.Value
+		}
+	}
+	return model.Growth{}
 }
 
 // hasPlannedWork reports whether a voter reboots, defragments, hashes its data or leaves.

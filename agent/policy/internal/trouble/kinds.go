@@ -5,6 +5,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
@@ -31,9 +32,13 @@ type kind struct {
 type finding struct {
 	*problem.Problem
 	values []say.Text // besides the node
+	// stepOn is set if the step is for another node.
+	stepOn model.InstanceID
 }
 
-func found(p *problem.Problem, values ...say.Text) finding { return finding{p, values} }
+func found(p *problem.Problem, values ...say.Text) finding {
+	return finding{Problem: p, values: values}
+}
 
 // If returns the finding if there is evidence for it.
 func (f finding) If(evidence bool) finding {
@@ -73,6 +78,7 @@ var kinds = []kind{
 	{Problem: problem.CertificateOfPeer, effect: know.Slows, finds: rejectedPeer, after: lasting(15 * time.Second)},
 
 	{Problem: problem.OpenFiles, effect: know.Slows, warns: true, finds: manyFiles, after: lasting(10 * time.Second), unfit: refuses},
+	{Problem: problem.LoadRisen, effect: know.Slows, warns: true, finds: overloaded, after: lasting(10 * time.Second)},
 	{Problem: problem.MemoryShort, effect: know.Slows, warns: true, finds: waitsForMemory, after: unlessDown},
 	{Problem: problem.CPUStarved, effect: know.Slows, warns: true, finds: waitsForCPU, after: unlessDown},
 	{Problem: problem.LargePacketsLost, effect: know.Slows, warns: true, finds: losesLargePackets, after: lasting(15 * time.Second)},
@@ -84,6 +90,7 @@ var kinds = []kind{
 	{Problem: problem.NoNewConnections, effect: know.Slows, warns: true, shows: refusesConnections, unfit: always, isSymptom: true},
 	{Problem: problem.ClientPortBlocked, effect: know.Slows, warns: true, finds: closedClientPort, after: lasting(25 * time.Second), isSymptom: true, isLocal: true},
 	{Problem: problem.MemberLagging, effect: know.Slows, warns: true, finds: lags, after: lasting(15 * time.Second), isSymptom: true},
+	{Problem: problem.EtcdSlow, effect: know.Slows, warns: true, finds: slow, after: lasting(20 * time.Second), isSymptom: true},
 
 	{Problem: problem.DiskNearlyFull, effect: know.Accompanies, warns: true, finds: nearlyFullDisk},
 	{Problem: problem.LeaderFlapping, effect: know.Accompanies, finds: flaps},

@@ -23,11 +23,17 @@ const (
 
 func isBehind(n *node) bool { return n.Lag.Known && n.Lag.Value.Time >= lagsAfter }
 
+// hasEntries reports whether a member has received most of the entries that it has not applied.
+func hasEntries(n *node) bool { return n.Lag.Value.Received > n.Lag.Value.Entries/2 }
+
 // lags ignores a member that still starts, and one without a connection, because both are behind for that reason.
 func lags(s *survey, n *node) finding {
 	isConnected := n.etcd.Active && !reachesNone(n)
 	if !isBehind(n) || !isConnected || s.others(n, func(o *node) bool { return o.serves || o.reports }) == 0 {
 		return finding{}
+	}
+	if hasEntries(n) {
+		return found(problem.LagsInApplying, about(n.Lag.Value.Time))
 	}
 	return found(problem.MemberLagging, about(n.Lag.Value.Time))
 }
