@@ -59,6 +59,17 @@ groups:
       summary: "restarts did not help, and the agents do not restart etcd again"
       runbook: "quorumd explain EtcdRestartsExhausted"
       runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#no-leader"
+  - alert: EtcdFillsUp
+    # The warning leaves out a bulk load that has room, and the saw-tooth of compactions.
+    expr: >-
+      min by (job, cluster) (quorumd_etcd_db_full_in_seconds) < 4 * 3600
+      and max by (job, cluster) (quorumd_warning{name="NearQuota"}) == 1
+    for: 1m
+    labels: {severity: page}
+    annotations:
+      summary: "etcd's database is full in {{ $value | humanizeDuration }}, and etcd then refuses writes"
+      runbook: "quorumd explain EtcdFillsUp"
+      runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#the-database-is-full"
   - alert: BackupOverdue
     # The agents warn with BackupLate after three times backup.every. They also make a backup every
     # day, even if no data has changed. Without backup.url, neither metric exists.

@@ -138,6 +138,34 @@ tests:
   - {eval_time: 6m, alertname: QuorumdWarning}
   - {eval_time: 9m, alertname: BackupLogOverdue}
 
+- name: one database fills, one has a bulk load, and one is near its quota for days
+  interval: 15s
+  input_series:
+  - {series: 'quorumd_etcd_db_full_in_seconds{job="quorumd",cluster="fills",instance="a"}', values: '1800-15x40'}
+  - {series: 'quorumd_warning{job="quorumd",cluster="fills",instance="b",name="NearQuota"}', values: '1x40'}
+  - {series: 'quorumd_etcd_db_full_in_seconds{job="quorumd",cluster="bulk",instance="c"}', values: '600-15x10 stale'}
+  - {series: 'quorumd_etcd_db_full_in_seconds{job="quorumd",cluster="near",instance="d"}', values: '400000x40'}
+  - {series: 'quorumd_warning{job="quorumd",cluster="near",instance="d",name="NearQuota"}', values: '1x40'}
+  alert_rule_test:
+  - {eval_time: 30s, alertname: EtcdFillsUp}
+  - eval_time: 2m
+    alertname: EtcdFillsUp
+    exp_alerts:
+    - exp_labels: {severity: page, job: quorumd, cluster: fills}
+      exp_annotations:
+        summary: "etcd's database is full in 28m 0s, and etcd then refuses writes"
+        runbook: "quorumd explain EtcdFillsUp"
+        runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#the-database-is-full"
+
+- name: clients make etcd slow
+  interval: 15s
+  input_series:
+  - {series: 'quorumd_warning{job="quorumd",instance="a",name="EtcdSlow"}', values: '1x40'}
+  alert_rule_test:
+  - eval_time: 5m
+    alertname: QuorumdWarning
+    exp_alerts: [{exp_labels: {severity: ticket, job: quorumd, name: EtcdSlow}, exp_annotations: {summary: "an agent warns: EtcdSlow", runbook: "quorumd explain EtcdSlow"}}]
+
 - name: the DNS record cannot be written, and the coordinator is replaced before the alert fires
   interval: 15s
   input_series:
