@@ -37,6 +37,8 @@ func kubernetesSuites() []suite {
 		{name: "all machines lost while kube-apiserver writes", within: 8 * time.Minute, run: kubernetesLosesAll},
 	}}, {name: "a namespace of Kubernetes", cfg: cfg, realWaits: true, size: 1, waits: true, scenarios: []scenario{
 		{name: "mistakes in a busy cluster are undone", within: 17 * time.Minute, run: undoInKubernetes},
+	}}, {name: "a steady Kubernetes", cfg: steadyQuota, realWaits: true, waits: true, scenarios: []scenario{
+		{name: "half an hour causes no warning", within: 36 * time.Minute, run: steadyKubernetes},
 	}}}
 }
 

@@ -1,0 +1,263 @@
+//go:build faults && linux
+
+package faults
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/slowdisk"
+	"github.com/quorumd/quorumd/test/world/processhosts"
+)
+
+// In these fleets, a client hurts etcd. The first two lines must name the kind of load, and their command the client.
+
+var slowness = []model.Reason{model.WarnEtcdSlow}
+
+var clientsSuite = suite{name: "clients that hurt", cfg: oneProcessor, waits: true, realWaits: true, scenarios: []scenario{
+	{name: "a busy cluster and a bulk load are no trouble", within: 3 * time.Minute, run: harmlessLoad},
+	{name: "large reads", within: 5 * time.Minute, warns: slowness, run: largeReads},
+	{name: "leaked watches", within: 5 * time.Minute, warns: slowness, run: leakedWatches},
+	{name: "leases that end at once", within: 8 * time.Minute, warns: slowness, run: leasesEnd},
+	{name: "a flood of writes", within: 5 * time.Minute, warns: slowness, run: floodOfWrites},
+}}
+
+// oneProcessor lets the same load hurt on a large machine. The elections are patient, so that only the load is tested.
+func oneProcessor(c *processhosts.Config) {
+	c.EtcdEnv = append(c.EtcdEnv, "GOMAXPROCS=1", "ETCD_ELECTION_TIMEOUT=5000")
+}
+
+// tenant begins each key of these clients. No port without TLS may show it.
+const tenant = "/tenant-x/"
+
+// repeat calls a function in n goroutines, again and again, until stop is called. A hurt etcd fails some calls.
+func (w *world) repeat(n int, call func(ctx context.Context, worker int)) (stop func()) {
+	ctx, cancel := context.WithCancel(w.ctx)
+	var all sync.WaitGroup
+	for worker := range n {
+		all.Go(func() {
+			for ctx.Err() == nil {
+				call(ctx, worker)
+			}
+		})
+	}
+	return func() { cancel(); all.Wait() }
+}
+
+// culprit connects to a follower, so that the advice must find its node.
+func (w *world) culprit() (*processhosts.Host, *clientv3.Client) {
+	followers, _ := w.followers()
+	h := w.Host(followers[len(followers)-1])
+	return h, get(w.Client(h.ClientURL()))
+}
+
+// awaitSlowWrites confirms from outside that a load hurts.
+func (w *world) awaitSlowWrites(client *clientv3.Client, key string) {
+	must(w.await("the load to slow the writes", func() error {
+		var took []time.Duration
+		for range 3 {
+			began := time.Now()
+			_, _ = client.Put(w.ctx, key, "") // a write that fails is slow, too
+			took = append(took, time.Since(began))
+		}
+		if slices.Min(took) < 2*model.SlowRequest {
+			return fmt.Errorf("writes take %v", took)
+		}
+		return nil
+	}))
+}
+
+// awaitLines waits until the first two lines match a pattern on each node, and shows them.
+func (w *world) awaitLines(pattern string) {
+	wanted := regexp.MustCompile(pattern)
+	for i, h := range w.Hosts() {
+		must(fleetcheck.Until(w.ctx, time.Second, h.ID+" to print "+pattern, func(context.Context) error {
+			s, err := w.Status(w.ctx, h.ID)
+			lines := s.Cluster.Text + "\n" + s.Cluster.Do + ": " + s.Cluster.Command
+			if err == nil && !wanted.MatchString(lines) {
+				return errors.New(lines)
+			}
+			if err == nil && i == 0 {
+				fmt.Println(lines)
+			}
+			return err
+		}))
+	}
+}
+
+func (w *world) awaitNothingToDo() error {
+	w.awaitLines(`\n: $`)
+	return nil
+}
+
+// noWarning returns an error if a node has a warning about its clients.
+func (w *world) noWarning() error {
+	for _, h := range w.Hosts() {
+		lines, err := h.Journal()
+		if err != nil {
+			return err
+		}
+		for _, l := range lines {
+			if strings.Contains(l.Raw, model.WarnEtcdSlow) || strings.Contains(l.Raw, model.WarnNearQuota) {
+				return fmt.Errorf("%s has logged %s", h.ID, l.Raw)
+			}
+		}
+	}
+	return nil
+}
+
+// hidesKeys checks the pages that need no certificate.
+func (w *world) hidesKeys(h *processhosts.Host) {
+	metrics := h.MetricsURL()
+	for _, url := range []string{metrics, strings.TrimSuffix(metrics, "/metrics") + "/v1/status"} {
+		if page := string(get(h.Get(w.ctx, url))); strings.Contains(page, strings.Trim(tenant, "/")) {
+			must(fmt.Errorf("%s shows the name of a key:\n%s", url, page))
+		}
+	}
+}
+
+// topResult is the part of quorumd top's JSON that the tests compare with their own counts.
+type topResult struct {
+	Data struct {
+		Live, History, Recent struct{ Rows []topRow }
+		Leases                struct{ Count int }
+	}
+	Clients struct {
+		Rows []struct{ Process string }
+	}
+}
+
+type topRow struct {
+	Name         string
+	Count, Bytes int
+}
+
+func (w *world) top(h *processhosts.Host) (r topResult) {
+	w.hidesKeys(h)
+	must(json.NewDecoder(strings.NewReader(get(w.command(h, "top", "--output", "json")))).Decode(&r)) // its progress follows
+	return r
+}
+
+// blames waits for the advice to run quorumd top on a host, which must then show this process first.
+func (w *world) blames(h *processhosts.Host, load string) topResult {
+	w.awaitLines(`is slow.*` + load + `.*\n.*run on ` + h.ID + `: quorumd top$`)
+	r := w.top(h)
+	if rows := r.Clients.Rows; len(rows) == 0 || rows[0].Process != "faults.test" {
+		must(fmt.Errorf("quorumd top shows the clients %+v, want this test first", rows))
+	}
+	return r
+}
+
+func harmlessLoad(w *world) error {
+	_, client := w.culprit()
+	defer client.Close()
+	// Both loads are ten times the usual one. Only the short one makes etcd slow.
+	must(fleetcheck.StaysTrue(w.ctx, 20*time.Second, w.noWarning))
+	stop := w.repeat(2000, func(ctx context.Context, n int) { _, _ = client.Put(ctx, fmt.Sprint(tenant, "bulk/", n), "value") })
+	err := fleetcheck.StaysTrue(w.ctx, 15*time.Second, w.noWarning)
+	stop()
+	must(err)
+	defer w.repeat(4, func(ctx context.Context, n int) {
+		_, _ = client.Put(ctx, fmt.Sprint(tenant, "busy/", n), "value")
+		_, _ = client.Get(ctx, tenant+"bulk/1", clientv3.WithPrefix(), clientv3.WithLimit(100))
+		time.Sleep(20 * time.Millisecond)
+	})()
+	return fleetcheck.StaysTrue(w.ctx, 90*time.Second, w.noWarning)
+}
+
+func largeReads(w *world) error {
+	h, client := w.culprit()
+	defer client.Close()
+	for n := range 100 {
+		get(client.Put(w.ctx, fmt.Sprint(tenant, "large/", n), strings.Repeat("x", 100<<10)))
+	}
+	stop := w.repeat(32, func(ctx context.Context, _ int) { _, _ = client.Get(ctx, tenant+"large/", clientv3.WithPrefix()) })
+	defer stop()
+	w.awaitSlowWrites(client, tenant+"probe")
+	w.blames(h, `clients read \d+ MB a second`)
+	stop()
+	return w.awaitNothingToDo()
+}
+
+func leakedWatches(w *world) error {
+	h, client := w.culprit()
+	defer client.Close()
+	ctx, cancel := context.WithCancel(w.ctx)
+	defer cancel()
+	const key, watches = tenant + "config", 100_000
+	stream := get(etcdserverpb.NewWatchClient(client.ActiveConnection()).Watch(ctx))
+	go func() {
+		for err := error(nil); err == nil; {
+			_, err = stream.Recv()
+		}
+	}()
+	for range watches {
+		must(stream.Send(&etcdserverpb.WatchRequest{RequestUnion: &etcdserverpb.WatchRequest_CreateRequest{CreateRequest: &etcdserverpb.WatchCreateRequest{Key: []byte(key)}}}))
+	}
+	stop := w.repeat(1, func(ctx context.Context, _ int) {
+		_, _ = client.Put(ctx, key, "value")
+		time.Sleep(200 * time.Millisecond)
+	})
+	defer stop()
+	w.blames(h, `clients have 100000 watches`)
+	stop()
+	cancel()
+	return w.awaitNothingToDo()
+}
+
+// leasesEnd has syncs that are 5 ms slower, as on a volume in the cloud. etcd syncs its database for each lease that ends.
+func leasesEnd(w *world) error {
+	_, client := w.culprit()
+	defer client.Close()
+	const leases, workers = 10_000, 100
+	end := time.Now().Add(40 * time.Second)
+	var grants errgroup.Group
+	grants.SetLimit(workers)
+	for n := range leases {
+		grants.Go(func() error {
+			l, err := client.Grant(w.ctx, int64(max(5, time.Until(end).Seconds())))
+			if err == nil {
+				_, err = client.Put(w.ctx, fmt.Sprint(tenant, "session/", n), "", clientv3.WithLease(l.ID))
+			}
+			return err
+		})
+	}
+	must(grants.Wait())
+	must(w.await("quorumd top to count the leases", func() error {
+		if got := w.top(w.Hosts()[0]).Data.Leases.Count; got < leases {
+			return fmt.Errorf("it counts %d", got)
+		}
+		return nil
+	}))
+	for _, h := range w.Hosts() {
+		defer get(slowdisk.Delay(w.etcdPID(h.ID), 5*time.Millisecond))()
+	}
+	w.awaitLines(`is slow.*\d+ leases a second begin or end.*\n.*: quorumd top$`)
+	return w.awaitNothingToDo()
+}
+
+func floodOfWrites(w *world) error {
+	h, client := w.culprit()
+	defer client.Close()
+	stop := w.repeat(2000, func(ctx context.Context, n int) { _, _ = client.Put(ctx, fmt.Sprint(tenant, "flood/", n), "value") })
+	defer stop()
+	w.awaitSlowWrites(client, tenant+"probe")
+	if rows := w.blames(h, `clients write \d+ keys a second`).Data.Recent.Rows; len(rows) == 0 || !strings.HasPrefix(rows[0].Name, tenant+"flood/") {
+		return fmt.Errorf("quorumd top shows the recent writes %+v, want the flood first", rows)
+	}
+	stop()
+	return w.awaitNothingToDo()
+}
