@@ -57,6 +57,10 @@ func TestTroubleFromClients(t *testing.T) {
 			s.stuck(know.KnowsLeader, know.KnowsLeader, know.KnowsLeader)
 			s.clientsOf(slow, 20*time.Second, model.Loads{model.LoadLeases: 66}, all...)
 		}, `^etcd on i-1, i-2 and i-3 is slow .*: 70 leases a second begin or end`, `quorumd top$`},
+		"the voter that fails comes first": {func(s *scene) {
+			s.clientsOf(slow, long, flood, all...)
+			s.thirdIs(know.KnowsLeader)
+		}, `^etcd on i-3, i-1 and i-2 is slow`, `quorumd top$`},
 		"a load that slows the syncs": {func(s *scene) {
 			s.clientsOf(slow, long, flood, "i-3")
 			s.thirdHas(func(v *model.Vitals) { v.Sync = slowSyncs })

@@ -59,7 +59,8 @@ func Track(p *know.Pass) {
 
 // find returns the trouble of one kind. It has no nodes if there is none.
 func (s *survey) find(k *kind) (t know.Trouble) {
-	var causes []say.Statement
+	// A short line keeps the first names, so a voter that is only slow comes after one that fails.
+	var causes, later []say.Statement
 	for i := range s.nodes {
 		n := &s.nodes[i]
 		isExcused := n.works && k.effect != know.Stops
@@ -83,13 +84,18 @@ func (s *survey) find(k *kind) (t know.Trouble) {
 				t.Step.Node = cmp.Or(f.stepOn, n.id)
 			}
 		}
-		t.Nodes, causes = append(t.Nodes, n.id), append(causes, say.Statement{Node: n.name, Text: f.Cause.With(values...)})
+		t.Nodes = append(t.Nodes, n.id)
+		if cause := (say.Statement{Node: n.name, Text: f.Cause.With(values...)}); n.serves && k.effect == know.Slows {
+			later = append(later, cause)
+		} else {
+			causes = append(causes, cause)
+		}
 		if k.unfit != nil && k.unfit(n) {
 			t.Unfit = append(t.Unfit, n.id)
 		}
 	}
 	if t.Nodes != nil {
-		t.Cause = say.Join(say.Merge(causes)...)
+		t.Cause = say.Join(say.Merge(append(causes, later...))...)
 	}
 	return t
 }
