@@ -13,13 +13,19 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
-var fillingSuite = suite{name: "a filling database", cfg: smallQuotaDefrag, size: 1, waits: true, realWaits: true, scenarios: []scenario{
+var fillingSuite = suite{name: "a filling database", cfg: smallAndAlone, size: 1, waits: true, realWaits: true, scenarios: []scenario{
 	{name: "the saw-tooth of compactions is no trouble", within: 3 * time.Minute, run: sawTooth},
 	{name: "one key is rewritten in a loop", within: 4 * time.Minute, warns: []model.Reason{model.NoSpaceAlarm}, run: rewrittenKey},
 	{name: "one prefix fills the quota", within: 4 * time.Minute, warns: []model.Reason{model.NoSpaceAlarm}, run: fillingPrefix},
 }}
+
+func smallAndAlone(c *processhosts.Config) {
+	smallQuotaDefrag(c)
+	c.AgentEnv = append(c.AgentEnv, "QUORUMD_REBOOT_ALLOW_SMALL_CLUSTERS=true")
+}
 
 // filler writes values at a steady rate, which fills the quota within about 90 seconds.
 type filler struct {
@@ -106,7 +112,9 @@ func (f *filler) compact() error {
 			return nil
 		}
 		s, err := f.Status(f.ctx, h.ID)
-		f.compactAsAdvised(f.client, s.Cluster)
+		if !f.compactAsAdvised(f.client, s.Cluster) && s.Cluster.Command == model.DefragAllCommand {
+			_, err = f.command(h, "defrag", "--all")
+		}
 		return errors.Join(err, fmt.Errorf("the status is %+v", s.Cluster))
 	}))
 	return f.awaitNothingToDo()
