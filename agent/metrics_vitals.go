@@ -70,6 +70,8 @@ var vitalGauges = []vitalGauge{
 	newLoadGauge(model.LoadBytesWritten, "Bytes that clients send to this member."),
 	newLoadGauge(model.LoadBytesRead, "Bytes that this member sends to clients."),
 	newLoadGauge(model.LoadReads, "Reads that this member serves, also within transactions."),
+	newVitalGauge("etcd_refusing_seconds", "How long this member has kept refusing requests for a fault of their client; 0 if it does not.",
+		func(v model.Vitals) (float64, bool) { return v.Clients.Refusals.For.Seconds(), true }),
 	newVitalGauge("etcd_db_growth_bytes_per_second", "How fast the database file grows beyond its largest earlier size.",
 		func(v model.Vitals) (float64, bool) { return v.Growth.Value.Rate, v.Growth.Known }),
 	newVitalGauge("etcd_db_full_in_seconds", "Time until the database file reaches its quota at that rate. Exists only while it grows.",

@@ -16,6 +16,7 @@ type clientMetrics struct {
 	size, inUse, keys, revision     metric
 	// These are sums of several series.
 	logins, applies, applySeconds float64
+	refused                       [model.NumRefusalKinds]float64
 }
 
 func (m *clientMetrics) field(name []byte) *metric {
@@ -59,8 +60,25 @@ func (m *clientMetrics) addLabeled(series, value []byte) {
 		m.applySeconds += parseValue(value).total()
 	case string(name) == "grpc_server_started_total" && bytes.HasPrefix(labels, []byte(`grpc_method="Authenticate",`)):
 		m.logins += parseValue(value).total()
+	case string(name) == "grpc_server_handled_total" && string(value) != "0":
+		ended, _, _ := bytes.Cut(labels, []byte(",grpc_service="))
+		if kind, found := refusals[string(ended)]; found {
+			m.refused[kind] += parseValue(value).total()
+		}
 	}
 }
+
+// refusals leaves out an expired token, because a client then only logs in again.
+var refusals = map[string]model.RefusalKind{
+	call("InvalidArgument", "Put"): model.RefusedInvalid, call("InvalidArgument", "Txn"): model.RefusedInvalid,
+	call("OutOfRange", "Range"): model.RefusedCompacted, call("OutOfRange", "Txn"): model.RefusedCompacted,
+	call("NotFound", "Put"): model.RefusedLease, call("NotFound", "Txn"): model.RefusedLease,
+	call("PermissionDenied", "Put"): model.RefusedDenied, call("PermissionDenied", "Txn"): model.RefusedDenied,
+	call("PermissionDenied", "Range"): model.RefusedDenied, call("PermissionDenied", "DeleteRange"): model.RefusedDenied,
+	call("InvalidArgument", "Authenticate"): model.RefusedDenied,
+}
+
+func call(code, method string) string { return `grpc_code="` + code + `",grpc_method="` + method + `"` }
 
 // total is like count, but keeps the fraction, and is 0 for a value that is not valid.
 func (m metric) total() float64 {
@@ -72,6 +90,7 @@ func (m metric) total() float64 {
 
 func (m memberMetrics) addClients(c *vitals.Counters) {
 	c.Applies, c.ApplyTime = uint64(m.applies), time.Duration(m.applySeconds*float64(time.Second))
+	c.Refused = m.refused
 	c.Load = model.Loads{
 		model.LoadLeases: m.granted.total() + m.revoked.total(), model.LoadWatches: m.watches.total(), model.LoadLogins: m.logins,
 		model.LoadWrites: m.puts.total() + m.deletes.total(), model.LoadBytesWritten: m.received.total(),
@@ -80,6 +99,6 @@ func (m memberMetrics) addClients(c *vitals.Counters) {
 	c.Database = vitals.Database{
 		Size: int64(m.size.total()), InUse: int64(m.inUse.total()), Quota: int64(m.quota.total()),
 		Keys: int64(m.keys.total()), Revision: int64(m.revision.total()), Compacted: int64(m.compact.total()),
-		Puts: m.puts.total(), PutBytes: m.putBytes.total(),
+		Puts: m.puts.total(), PutBytes: m.putBytes.total(), Deletes: m.deletes.total(),
 	}
 }

@@ -59,6 +59,15 @@ func TestSampleCountsClients(t *testing.T) {
 		t.Errorf("the counters have changed from %+v to %+v", before, c)
 	}
 
+	_, _ = app.Put(ctx, "a", strings.Repeat("x", 1600<<10))
+	_, _ = app.Put(ctx, "a", "", clientv3.WithLease(lease.ID))
+	_, err = app.Compact(ctx, db.Revision)
+	must(t, err)
+	_, _ = app.Get(ctx, "a", clientv3.WithRev(1))
+	if got, want := sample().Etcd.Value.Refused, [...]float64{model.RefusedInvalid: 1, model.RefusedCompacted: 1, model.RefusedLease: 1}; got != want {
+		t.Errorf("etcd has counted the refusals %v, want %v", got, want)
+	}
+
 	_, err = client.Probe(ctx, m.ClientURL)
 	must(t, err)
 	if first, second := sample().Read, sample().Read; after.Read.Known || first.Value <= 0 || second.Known {

@@ -44,6 +44,42 @@ type ClientSigns struct {
 	SlowFor time.Duration
 	// Now is the load of the last 15 seconds. Usual is that of the last hour in which the member was not slow.
 	Now, Usual Sign[Loads]
+	Refusals   Refusals
+	Deletion   Deletion
+}
+
+// RefusalKind is a fault of a request for which etcd refuses it.
+type RefusalKind int
+
+// The kinds of refusals. etcd counts only gRPC's codes, so it does not tell a write that is too large from other invalid ones.
+const (
+	RefusedInvalid RefusalKind = iota
+	RefusedCompacted
+	RefusedDenied
+	RefusedLease
+
+	// NumRefusalKinds is not a kind.
+	NumRefusalKinds
+)
+
+var refusalNames = [NumRefusalKinds]string{"invalid", "compacted", "denied", "lease-ended"}
+
+// String returns the name that the kind has in the status and in the metrics.
+func (k RefusalKind) String() string { return refusalNames[k] }
+
+// Refusals is the longest present row of refused requests. It is zero without one.
+type Refusals struct {
+	Kind RefusalKind
+	For  time.Duration
+	// Revisions is how many revisions the member has since its last compaction.
+	Revisions int64
+}
+
+// Deletion is how many of all keys a few requests have deleted within the last half hour. It is zero unless that
+// was at least half of them, and when they are back.
+type Deletion struct {
+	Keys, Of int64
+	Ago      time.Duration
 }
 
 // Growth describes how fast a member's database file approaches its quota.

@@ -82,6 +82,8 @@ const (
 	WarnDiskFailing      = "DiskFailing"
 	WarnDiskSlow         = "DiskSlow"
 	WarnEtcdSlow         = "EtcdSlow"
+	WarnKeysDeleted      = "KeysDeleted"
+	WarnRequestsRefused  = "RequestsRefused"
 	WarnLeaderFlapping   = "LeaderFlapping"
 	WarnMemberLagging    = "MemberLagging"
 	WarnNetworkSlow      = "NetworkSlow"

@@ -13,6 +13,22 @@ type Clients struct {
 	SlowSeconds    float64            `json:"slow_for_seconds,omitempty"`
 	Load           map[string]float64 `json:"load,omitempty"`
 	UsualLoad      map[string]float64 `json:"usual_load,omitempty"`
+	Refusals       Refusals           `json:"refusals,omitzero"`
+	Deletion       Deletion           `json:"deletion,omitzero"`
+}
+
+// Refusals is a row of refused requests; see [model.Refusals].
+type Refusals struct {
+	Kind      string  `json:"kind"`
+	Seconds   float64 `json:"seconds"`
+	Revisions int64   `json:"revisions"`
+}
+
+// Deletion is a recent deletion of most keys; see [model.Deletion].
+type Deletion struct {
+	Keys       int64   `json:"keys"`
+	Of         int64   `json:"of"`
+	AgoSeconds float64 `json:"ago_seconds"`
 }
 
 // Growth is how fast a member's database approaches its quota; see [model.Growth].
@@ -29,11 +45,24 @@ const maxLoad = 1e12
 func validLoad(value float64) float64 { return min(max(value, 0), maxLoad) }
 
 func fromClients(c model.ClientSigns) Clients {
-	return Clients{fromSign(c.Delay, time.Duration.Seconds), c.SlowFor.Seconds(), fromLoads(c.Now), fromLoads(c.Usual)}
+	out := Clients{RequestSeconds: fromSign(c.Delay, time.Duration.Seconds), SlowSeconds: c.SlowFor.Seconds(), Load: fromLoads(c.Now), UsualLoad: fromLoads(c.Usual),
+		Deletion: Deletion{c.Deletion.Keys, c.Deletion.Of, c.Deletion.Ago.Seconds()}}
+	if r := c.Refusals; r.For > 0 {
+		out.Refusals = Refusals{r.Kind.String(), r.For.Seconds(), r.Revisions}
+	}
+	return out
 }
 
+// signs ignores a kind of refusal that only a later release knows.
 func (c Clients) signs() model.ClientSigns {
-	return model.ClientSigns{Delay: toSign(c.RequestSeconds, validSpan), SlowFor: validSpan(c.SlowSeconds), Now: toLoads(c.Load), Usual: toLoads(c.UsualLoad)}
+	out := model.ClientSigns{Delay: toSign(c.RequestSeconds, validSpan), SlowFor: validSpan(c.SlowSeconds), Now: toLoads(c.Load), Usual: toLoads(c.UsualLoad),
+		Deletion: model.Deletion{Keys: c.Deletion.Keys, Of: c.Deletion.Of, Ago: validSpan(c.Deletion.AgoSeconds)}}
+	for k := range model.NumRefusalKinds {
+		if k.String() == c.Refusals.Kind {
+			out.Refusals = model.Refusals{Kind: k, For: validSpan(c.Refusals.Seconds), Revisions: c.Refusals.Revisions}
+		}
+	}
+	return out
 }
 
 // fromLoads rounds, because the agents read each other's status every few seconds.

@@ -23,8 +23,9 @@ func TestVitals(t *testing.T) {
 		Network: model.NetworkSigns{RoundTrip: model.Measured(s / 4), Loss: model.Measured(0.4),
 			LossTo: map[model.InstanceID]float64{"i-0b": 0.4}, LosesLarge: []model.InstanceID{"i-0b"},
 			ClosedPeerPorts: []model.InstanceID{"i-0c"}, ClosedClientPorts: []model.InstanceID{"i-0d"}},
-		Clients: model.ClientSigns{Delay: model.Measured(s), SlowFor: 17 * s, Now: model.Measured(model.Loads{1, 2, 3, 4, 5, 6, 7.5}), Usual: model.Measured(model.Loads{})},
-		Growth:  model.Measured(model.Growth{Rate: 18, Left: 19 * s, Fills: true, By: model.FillingHistory}),
+		Clients: model.ClientSigns{Delay: model.Measured(s), SlowFor: 17 * s, Now: model.Measured(model.Loads{1, 2, 3, 4, 5, 6, 7.5}), Usual: model.Measured(model.Loads{}),
+			Refusals: model.Refusals{Kind: model.RefusedLease, For: 20 * s, Revisions: 21}, Deletion: model.Deletion{Keys: 22, Of: 23, Ago: 24 * s}},
+		Growth: model.Measured(model.Growth{Rate: 18, Left: 19 * s, Fills: true, By: model.FillingHistory}),
 	}
 	v := view()
 	if got := FromPass(v, decision(), Identity{}).Peer().Vitals; got != nil {

@@ -61,6 +61,10 @@ func TestTroubleFromClients(t *testing.T) {
 			s.clientsOf(slow, long, flood, all...)
 			s.thirdIs(know.KnowsLeader)
 		}, `^etcd on i-3, i-1 and i-2 is slow`, `quorumd top$`},
+		"an unknown cause does not hide a voter that fails": {func(s *scene) {
+			s.clientsOf(slow, long, model.Loads{}, "i-2")
+			s.thirdIs(know.KnowsLeader)
+		}, `^[^;]*i-3[^;]*$`, ``},
 		"a load that slows the syncs": {func(s *scene) {
 			s.clientsOf(slow, long, flood, "i-3")
 			s.thirdHas(func(v *model.Vitals) { v.Sync = slowSyncs })
@@ -95,6 +99,16 @@ func TestTroubleFromClients(t *testing.T) {
 			s.clientsOf(slow, long, flood, all...)
 			s.cfg.AcceptedWarnings = []string{model.WarnEtcdSlow}
 		}, fine, nothing},
+
+		"refused reads": {func(s *scene) {
+			s.thirdHas(func(v *model.Vitals) {
+				v.Clients.Refusals = model.Refusals{Kind: model.RefusedCompacted, For: long, Revisions: 12}
+			})
+		}, `^etcd on i-3 keeps refusing reads of revisions that are already compacted \(for about 2m0s\); it has only the last 12$`, `run on i-3: quorumd top$`},
+		"a client that corrects itself": {func(s *scene) { s.thirdHas(func(v *model.Vitals) { v.Clients.Refusals.For = 50 * time.Second }) }, fine, nothing},
+		"a deleted prefix": {func(s *scene) {
+			s.thirdHas(func(v *model.Vitals) { v.Clients.Deletion = model.Deletion{Keys: 900, Of: 1000, Ago: long} })
+		}, `^a client has deleted 900 of 1000 keys at once, about 2m0s ago$`, `explain KeysDeleted$`},
 
 		"new keys": {func(s *scene) {
 			s.allHave(55e6, 54e6)

@@ -31,8 +31,13 @@ var clientsSuite = suite{name: "clients that hurt", cfg: oneProcessor, waits: tr
 	{name: "a busy cluster and a bulk load are no trouble", within: 3 * time.Minute, run: harmlessLoad},
 	{name: "large reads", within: 5 * time.Minute, warns: slowness, run: largeReads},
 	{name: "leaked watches", within: 5 * time.Minute, warns: slowness, run: leakedWatches},
-	{name: "leases that end at once", within: 8 * time.Minute, warns: slowness, run: leasesEnd},
+	{name: "leases that end at once", within: 12 * time.Minute, warns: slowness, run: leasesEnd},
 	{name: "a flood of writes", within: 5 * time.Minute, warns: slowness, run: floodOfWrites},
+}}
+
+var mistakesSuite = suite{name: "mistakes of clients", size: 1, waits: true, realWaits: true, scenarios: []scenario{
+	{name: "values that are too large", within: 3 * time.Minute, run: tooLarge},
+	{name: "a prefix is deleted", within: 2 * time.Minute, run: deletedPrefix},
 }}
 
 // oneProcessor lets the same load hurt on a large machine. The elections are patient, so that only the load is tested.
@@ -103,6 +108,8 @@ func (w *world) awaitNothingToDo() error {
 	return nil
 }
 
+var aboutClients = regexp.MustCompile(strings.Join([]string{model.WarnEtcdSlow, model.WarnNearQuota, model.WarnRequestsRefused, model.WarnKeysDeleted}, "|"))
+
 // noWarning returns an error if a node has a warning about its clients.
 func (w *world) noWarning() error {
 	for _, h := range w.Hosts() {
@@ -111,7 +118,7 @@ func (w *world) noWarning() error {
 			return err
 		}
 		for _, l := range lines {
-			if strings.Contains(l.Raw, model.WarnEtcdSlow) || strings.Contains(l.Raw, model.WarnNearQuota) {
+			if aboutClients.MatchString(l.Raw) {
 				return fmt.Errorf("%s has logged %s", h.ID, l.Raw)
 			}
 		}
@@ -259,5 +266,35 @@ func floodOfWrites(w *world) error {
 		return fmt.Errorf("quorumd top shows the recent writes %+v, want the flood first", rows)
 	}
 	stop()
+	return w.awaitNothingToDo()
+}
+
+func tooLarge(w *world) error {
+	client := get(w.Client(w.Endpoints()...))
+	defer client.Close()
+	stop := w.repeat(1, func(ctx context.Context, _ int) {
+		_, _ = client.Put(ctx, tenant+"state", strings.Repeat("x", 1600<<10))
+		time.Sleep(2 * time.Second)
+	})
+	defer stop()
+	w.awaitLines(`keeps refusing writes that are too large.*\n.*: quorumd top$`)
+	stop()
+	return w.awaitNothingToDo()
+}
+
+func deletedPrefix(w *world) error {
+	client := get(w.Client(w.Endpoints()...))
+	defer client.Close()
+	const keys = 3000
+	write := func() {
+		for n := range keys {
+			get(client.Put(w.ctx, fmt.Sprint(tenant, "order/", n), ""))
+		}
+	}
+	write()
+	must(fleetcheck.StaysTrue(w.ctx, 25*time.Second, w.noWarning))
+	get(client.Delete(w.ctx, tenant+"order/", clientv3.WithPrefix()))
+	w.awaitLines(`has deleted (29\d\d|3000) of \d+ keys at once.*\n.*: quorumd explain KeysDeleted$`)
+	write()
 	return w.awaitNothingToDo()
 }

@@ -32,7 +32,7 @@ func suites() []suite {
 			{name: "two nodes terminated, one of them with a paused etcd", run: healthyAndPaused},
 			{name: "two nodes terminated, one of them with a crashing etcd", run: healthyAndCrashing},
 		}},
-		refusedSuite(), slowLeaderSuite, clientsSuite, fillingSuite,
+		refusedSuite(), slowLeaderSuite, clientsSuite, mistakesSuite, fillingSuite,
 		{name: "a name for clients", cfg: withName, waits: true, scenarios: []scenario{
 			{name: "all three nodes replaced, one after the other", within: 4 * time.Minute, run: replaceAllBehindName},
 			{name: "Route 53 refuses the record", within: 3 * time.Minute, run: nameRefused},

@@ -15,6 +15,27 @@ var (
 		decide("The network is not the cause. Check the disk and the processors of {node}. To see who writes, run on {node}", top))
 )
 
+// etcd is well, but a client harms itself or the data.
+var (
+	RequestsRefused = warning("RequestsRefused", Lasting, refusing, refuses+"writes that are too large, or otherwise invalid"+forSome,
+		decide("Make the client's values and transactions smaller. To see who sends most, run on {node}", top)).
+		explained("For a minute, a member has kept refusing requests for the same fault of their client: they are too large or invalid, need a compacted revision, lack a permission, or use a lease that has ended.", "Read the errors of your applications. `quorumd top` on that node shows its clients (docs/runbook.md, etcd refuses a client).")
+	RefusedCompacted = RequestsRefused.or(refuses+"reads of revisions that are already compacted"+forSome+"[; it has only the last {count}]",
+		decide("Find who compacts, and let it keep more history, or correct the client that reads. To see the clients, run on {node}", top))
+	RefusedDenied = RequestsRefused.or(refuses+"requests that lack a permission or the right password"+forSome, correctClient)
+	RefusedLease  = RequestsRefused.or(refuses+"writes with a lease that has ended"+forSome, correctClient)
+	correctClient = decide("Correct the client. To see the clients, run on {node}", top)
+
+	KeysDeleted = warning("KeysDeleted", Lasting, deleted, "a client has deleted {count} of {count2} keys at once[, about {duration} ago]",
+		stepsIn("If that was a mistake, stop the client, and write the keys back", "KeysDeleted")).
+		explained("A few requests have deleted at least half of all keys, as a deletion of a prefix does. The warning ends when the keys are back, or after half an hour.", "If that was wanted, do nothing. Otherwise run `quorumd backup deletions`, which shows who has deleted what, and prints the command that writes the keys back. Without continuous backups, restore a backup (docs/runbook.md, Keys were deleted).")
+)
+
+const (
+	refuses = "etcd on {node} keeps refusing "
+	forSome = "[ (for about {duration})]"
+)
+
 // The words for each model.LoadKind, with its present and its usual value.
 const (
 	ManyLeases       say.Phrase = "{name} leases a second begin or end" + usually

@@ -137,6 +137,8 @@ const (
 	badNetwork     = "the-network-is-faulty"
 	lagging        = "a-member-lags"
 	slowEtcd       = "etcd-is-slow"
+	refusing       = "etcd-refuses-a-client"
+	deleted        = "keys-were-deleted"
 	flapping       = "the-leader-keeps-changing"
 	wrongClock     = "a-clock-is-wrong"
 	badCertificate = "a-certificate-is-rejected"

@@ -16,6 +16,8 @@ const (
 	// The usual load is the lower quartile of one value for each minute, so the ramp before a trouble does not count.
 	usualEvery  = time.Minute
 	usualValues = 60
+	// The first values come from each sample, so that one burst at the start is not all that is usual.
+	firstValues = 12
 )
 
 // clients is the history of the load and of the delay.
@@ -25,6 +27,9 @@ type clients struct {
 	totals window[Counters] // of one process
 	calm   window[model.Loads]
 	usual  model.Sign[model.Loads]
+
+	refusals refusals
+	deletion deletion
 }
 
 func (h *clients) add(s Sample, roundTrip time.Duration) model.ClientSigns {
@@ -32,7 +37,7 @@ func (h *clients) add(s Sample, roundTrip time.Duration) model.ClientSigns {
 		h.delays, h.slow, h.totals = nil, period{}, nil
 	}
 	if s.Planned {
-		return model.ClientSigns{Usual: h.usual}
+		return model.ClientSigns{Usual: h.usual, Deletion: h.deletion.add(s.At, nil)}
 	}
 	delay, limit := h.delayOf(s), model.SlowRequest+2*roundTrip
 	if delay.Known {
@@ -49,7 +54,7 @@ func (h *clients) add(s Sample, roundTrip time.Duration) model.ClientSigns {
 	if isCalm := out.Now.Known && delay.Known && h.slow.first.IsZero(); isCalm {
 		h.noteCalm(s.At, out.Now.Value)
 	}
-	out.Usual = h.usual
+	out.Usual, out.Refusals, out.Deletion = h.usual, h.refusals.add(s), h.deletion.add(s.At, h.totals)
 	return out
 }
 
@@ -88,7 +93,7 @@ func (h *clients) loads(s Sample) model.Sign[model.Loads] {
 }
 
 func (h *clients) noteCalm(now time.Time, load model.Loads) {
-	if len(h.calm) > 0 && now.Sub(h.calm.newest().at) < usualEvery {
+	if len(h.calm) >= firstValues && now.Sub(h.calm.newest().at) < usualEvery {
 		return
 	}
 	h.calm.add(now, load)

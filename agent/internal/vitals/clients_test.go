@@ -38,6 +38,7 @@ func TestClients(t *testing.T) {
 		{"a flood", n("c", 24) + n("s", 13), time.Second, time.Minute, 1000, 10},
 		{"a long flood does not become usual", n("c", 24) + n("s", 1000), time.Second, 999 * 5 * time.Second, 1000, 10},
 		{"nor does the ramp before it", n("c", 24) + n("f", 24) + n("s", 13), time.Second, time.Minute, 1000, 10},
+		{"nor does a burst at the agent's start", "fff" + n("c", 8) + n("s", 13), time.Second, time.Minute, 1000, 10},
 		{"a load that etcd bears does", n("c", 24) + n("f", 720), time.Millisecond, 0, 1000, 1000},
 		{"a bulk load that has ended", n("c", 24) + n("s", 10) + "cccc", time.Millisecond, 0, 10, 10},
 		{"slow writes", n("c", 24) + n("w", 13), 250 * time.Millisecond, time.Minute, 10, 10},

@@ -60,14 +60,15 @@ type Counters struct {
 	ApplyTime time.Duration
 	// Load has totals, except for the watches.
 	Load     model.Loads
+	Refused  [model.NumRefusalKinds]float64
 	Database Database
 }
 
-// Database describes a member's keys and its file. Puts and PutBytes are totals.
+// Database describes a member's keys and its file. The last three fields are totals.
 type Database struct {
 	Size, InUse, Quota        int64
 	Keys, Revision, Compacted int64
-	Puts, PutBytes            float64
+	Puts, PutBytes, Deletes   float64
 }
 
 // Process is what the kernel shows about etcd's process. The times are totals.

@@ -32,7 +32,7 @@ var loads = [model.NumLoadKinds]struct {
 	// isShared is set if each member counts the requests of all clients.
 	isShared bool
 }{
-	model.LoadLeases:       {words: problem.ManyLeases, floor: 10, isShared: true},
+	model.LoadLeases:       {words: problem.ManyLeases, floor: 2, isShared: true}, // the end of each one needs a sync
 	model.LoadWatches:      {words: problem.ManyWatches, floor: 1000},
 	model.LoadLogins:       {words: problem.ManyLogins, floor: 2},
 	model.LoadWrites:       {words: problem.ManyWrites, floor: 100, isShared: true},
@@ -86,14 +86,14 @@ func overloaded(s *survey, n *node) finding {
 // slow is the last resort. A member can also be slow because of another one, so it is silent if any has a known trouble.
 func slow(s *survey, n *node) finding {
 	isVerySlow := func(n *node) bool {
-		return n.serves && isSlowForClients(n) && n.Clients.SlowFor >= verySlowAfter && n.Clients.Delay.Value >= verySlow
+		return isSlowForClients(n) && n.Clients.SlowFor >= verySlowAfter && n.Clients.Delay.Value >= verySlow
 	}
 	hasHighLoad := func(n *node) bool { return isSlowForClients(n) && standsOut(isHighLoad).on(n) }
 	switch {
 	case len(s.Troubles) > 0:
 	case hasHighLoad(n):
 		return s.blame(hasHighLoad, isHighLoad)
-	case s.others(nil, hasHighLoad) == 0 && isVerySlow(n):
+	case isVerySlow(n) && s.others(nil, hasHighLoad) == 0 && s.others(nil, serves) == len(s.nodes): // a failing voter says more
 		return found(problem.EtcdSlow, about(s.highest(isVerySlow, delayOf).Clients.Delay.Value))
 	}
 	return finding{}

@@ -79,6 +79,7 @@ func Warnings(p *know.Pass, w *warn.List) {
 		}
 	}
 	all := voters(p)
+	(&survey{Pass: p, nodes: all}).mistakeWarnings(w)
 	if count, losers := elections(all); count >= often {
 		withSteps(model.WarnLeaderFlapping, problem.LeaderFlapping.Cause.With(say.Nodes(losers), say.Count(count)))
 	}
