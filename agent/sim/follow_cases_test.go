@@ -66,7 +66,7 @@ var adviceCases = []adviceCase{
 	{name: "packets are lost", cause: troubled(model.Vitals{Network: model.NetworkSigns{Loss: model.Measured(0.3)}}),
 		within: 3 * time.Minute, command: "quorumd explain PacketLoss", words: "30 % of the packets"},
 	{name: "a client leaks connections", cause: troubled(model.Vitals{Files: model.Measured(model.OpenFiles{Open: 890, Limit: 1024})}),
-		within: 3 * time.Minute, command: "quorumd explain OpenFiles", words: "open files"},
+		within: 3 * time.Minute, command: "quorumd top", words: "open files"},
 	{name: "the template goes back to 3.5", cause: func(w *world, all []*machine) *machine {
 		lasting("template names an older etcd", false)(w, all)
 		w.wait(2 * time.Minute)

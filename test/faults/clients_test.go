@@ -36,8 +36,8 @@ var clientsSuite = suite{name: "clients that hurt", cfg: oneProcessor, waits: tr
 }}
 
 var mistakesSuite = suite{name: "mistakes of clients", size: 1, waits: true, realWaits: true, scenarios: []scenario{
-	{name: "values that are too large", within: 3 * time.Minute, run: tooLarge},
 	{name: "a prefix is deleted", within: 2 * time.Minute, run: deletedPrefix},
+	{name: "values that are too large", within: 3 * time.Minute, run: tooLarge},
 }}
 
 // oneProcessor lets the same load hurt on a large machine. The elections are patient, so that only the load is tested.
@@ -110,7 +110,7 @@ func (w *world) awaitNothingToDo() error {
 
 var aboutClients = regexp.MustCompile(strings.Join([]string{model.WarnEtcdSlow, model.WarnNearQuota, model.WarnRequestsRefused, model.WarnKeysDeleted}, "|"))
 
-// noWarning returns an error if a node has a warning about its clients.
+// noWarning returns an error if a node has ever had a warning about its clients.
 func (w *world) noWarning() error {
 	for _, h := range w.Hosts() {
 		lines, err := h.Journal()

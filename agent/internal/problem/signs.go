@@ -93,10 +93,10 @@ func toStart(do say.Phrase) *Problem {
 // Clients or members cannot connect.
 var (
 	OpenFiles = warning("OpenFiles", Lasting, noConnections, "etcd on {node} is near its limit of {count} open files, at which it accepts no new connections",
-		stepsIn("Find the client that keeps many connections to {node}, or raise LimitNOFILE= of etcd's unit", "OpenFiles").
-			withOwner(stepsIn("Find the client that keeps many connections to {node}, or raise etcd's limit", "OpenFiles"))).
-		explained("etcd has used nine tenths of the open files that it gives to clients. Each connection is one. At the limit, no new client can connect.", "Run `ss -tn 'sport = :2379'` on that node to find the client with most connections, and restart it. If the clients need that many, raise `LimitNOFILE=` of etcd's unit (docs/runbook.md, No new client can connect).").
-		withOwner("Run `ss -tn 'sport = :2379'` on that node to find the client with most connections, and restart it. If the clients need that many, raise the limit of open files: with kubeadm, `LimitNOFILE=` of the container runtime (docs/runbook.md, No new client can connect).")
+		decide("Find the client that keeps many connections, or raise LimitNOFILE= of etcd's unit. To see the clients, run on {node}", top).
+			withOwner(decide("Find the client that keeps many connections, or raise etcd's limit. To see the clients, run on {node}", top))).
+		explained("etcd has used nine tenths of the open files that it gives to clients. Each connection is one. At the limit, no new client can connect.", "Run `quorumd top` on that node to find the client with most connections, and restart it. If the clients need that many, raise `LimitNOFILE=` of etcd's unit (docs/runbook.md, No new client can connect).").
+		withOwner("Run `quorumd top` on that node to find the client with most connections, and restart it. If the clients need that many, raise the limit of open files: with kubeadm, `LimitNOFILE=` of the container runtime (docs/runbook.md, No new client can connect).")
 	NoFilesLeft      = OpenFiles.or("etcd on {node} accepts no new connections, because it has reached its limit of {count} open files", OpenFiles.Step)
 	NoNewConnections = warning("NoNewConnections", Lasting, noConnections, "etcd on {node} accepts no new connections, although the old ones work",
 		stepsIn("The cause is unknown. Check the firewall of {node}, its connections and etcd's log", "NoNewConnections")).
