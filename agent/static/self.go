@@ -25,7 +25,7 @@ func (c Config) findSelf(l list, known addressBook) (Node, error) {
 	case unresolved != nil:
 		return Node{}, fmt.Errorf("this machine does not find itself in the list: %w", unresolved)
 	case c.Self == "":
-		return Node{}, fmt.Errorf("the list lacks this node, because this machine has none of its addresses (%s): add this node to the list on all nodes; %s", l, behindNAT)
+		return Node{}, fmt.Errorf("the list lacks this node, because %s (%s): give it its old address if that has changed, or add it to the list on all nodes; %s", ownAddress(l, known), l, behindNAT)
 	case len(named) == 0:
 		return Node{}, fmt.Errorf("the list (%s) lacks this node, %s: correct the list or platform.self", l, c.Self)
 	}
@@ -34,6 +34,18 @@ func (c Config) findSelf(l list, known addressBook) (Node, error) {
 		address = named[0].Local.String()
 	}
 	return Node{}, fmt.Errorf("platform.self is %s, but this machine does not have the address %s: correct the list or platform.self; %s", c.Self, address, behindNAT)
+}
+
+// ownAddress names the address with which this machine would reach the others, so that a changed one stands out.
+func ownAddress(l list, known addressBook) string {
+	for _, e := range l {
+		for _, other := range known.of(e.Host) {
+			if own, err := sourceFor(nil, other); err == nil {
+				return "this machine has the address " + own.String() + ", and none of the list's"
+			}
+		}
+	}
+	return "this machine has none of its addresses"
 }
 
 const behindNAT = "behind NAT, add local=IP to its entry"

@@ -149,6 +149,14 @@ func TestWrongDNS(t *testing.T) {
 	}
 }
 
+func TestChangedAddressIsNamed(t *testing.T) {
+	cfg := onA(t)
+	cfg.Nodes, cfg.isLocal = []string{"a=127.0.0.2"}, func(netip.Addr) bool { return false }
+	if _, err := Open(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "this machine has the address 127.0.0.1, and none") {
+		t.Errorf("got the error %v, want this machine's address", err)
+	}
+}
+
 // TestIsLocal uses an address that is reserved for documentation. No packet is sent.
 func TestIsLocal(t *testing.T) {
 	for address, want := range map[string]bool{"127.0.0.1": true, "127.0.0.2": true, "203.0.113.77": false, "2001:db8::77": false} {

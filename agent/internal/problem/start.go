@@ -5,7 +5,7 @@ var (
 	AwaitFirstDecision = wait("Wait, because the agent has not made a decision yet")
 	StartStalls        = decide("Find out why the start takes so long", agentLog)
 	CorrectStartError  = decide("If this lasts, correct that error. The agent then continues. To check {this node}, run", doctor)
-	CorrectList        = decide("Correct DNS, or correct the section platform of quorumd.yaml and restart the agent. For details, run", explain+"ListUnavailable")
+	CorrectList        = decide("If this machine's address has changed, give it the old one. Otherwise correct DNS, or correct the section platform of quorumd.yaml and restart the agent. For details, run", explain+"ListUnavailable")
 	ReachMetadata      = decide("If this lasts, check the way to instance metadata. Outside AWS, set platform.kind in quorumd.yaml. For details, run", explain+"MetadataUnavailable")
 	FreePort           = decide("Stop the program that uses the port, or choose another one. For details, run", explain+"PortInUse")
 	MoveEtcdsPort      = decide("Restart etcd with another port, or {text}. Then run", newAgent)

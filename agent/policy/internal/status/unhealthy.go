@@ -111,7 +111,7 @@ func (a *adviser) explainUnhealthy(v know.MemberReport) (say.Text, model.NextSte
 	h, holds := disruptionOf(a.Pass, v)
 	switch {
 	case !holds:
-		return found.Cause.With(node), step
+		return found.Cause.With(node, say.Name(v.PeerURL)), step
 	case h.Reason == model.LockForOperator:
 		return problem.UnderOperatorsLock.With(found.Cause.With(node)), a.operatorStep(v, step)
 	case a.Lasts(v.Name()+" holds the lock", downWithin(h)):
@@ -189,7 +189,7 @@ func (a *adviser) explainNoReport(v know.MemberReport) (*problem.Problem, model.
 		return problem.OnlyAgentRuns, a.awaitVoterState(v, problem.OnlyAgentRuns, advice.ARestart, problem.FindOutWhy)
 	}
 	if m, listed := a.List.Find(v.Member); listed && v.Instance == "" && m.Name == "" {
-		return problem.VoterNeverStarted, a.machineStep(v)
+		return problem.VoterNeverStarted, a.about(v, problem.VoterNeverStarted.Step, say.ID(v.Member))
 	}
 	_, holds := disruptionOf(a.Pass, v) // the release of the lock shows that the machine has just run
 	condition := fmt.Sprint(v.Name(), " does not respond, holds the lock: ", holds)
