@@ -47,7 +47,7 @@ func (s *topScreen) report(r *topReport) {
 		s.prefixes(d.Live, "key", bytesOf)
 		s.title("History", "%s in %s", byteSize(d.History.Bytes), counted(d.History.Count, "old write"))
 		s.prefixes(d.History, "write", bytesOf)
-		s.title("Recent writes", "%s", recentWrites(r))
+		s.title("Recent writes, by number", "%s", recentWrites(r))
 		s.prefixes(d.Recent, "write", countOf)
 		s.rewritten(d.Rewritten)
 		s.leases(d.Leases)
@@ -78,7 +78,7 @@ func recentWrites(r *topReport) string {
 		text = "none since the compaction"
 	}
 	if rate := r.RevisionsPerSecond; rate != nil {
-		text += fmt.Sprintf("; etcd now makes %.1f revisions a second", *rate)
+		text += fmt.Sprintf("; now %.1f revisions a second", *rate)
 	}
 	return text
 }
@@ -204,6 +204,9 @@ func (s *topScreen) footer(r *topReport) {
 	var lines []string
 	for _, n := range r.Notes {
 		lines = append(lines, n.Text)
+	}
+	if r.Prefix != "" && r.Data != nil && r.Data.Live.Count+r.Data.History.Count == 0 {
+		lines = append(lines, "No key begins with this prefix. Check its first slash. To read a file, put --snapshot before its name.")
 	}
 	if s.shortened {
 		lines = append(lines, "Long names are shortened with "+ellipsis+". To see more of them, add --output json.")

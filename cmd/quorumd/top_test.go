@@ -110,9 +110,12 @@ const topEvents = `^ +96 % +351 kB +50 keys  /registry/events/ci/\*$`
 func TestTopOfMember(t *testing.T) {
 	l, ctx := newTopLab(t), t.Context()
 	l.run(ctx, nil, exitOK, nil, topEvents, `^Live data: 366 kB in 52 keys$`, `^ +3 +21 kB +4  \\x1b\[2J\\xff\\x0a$`,
-		`^ +600 s +1 +0 +50  /registry/events/ci/\* \(50\)$`, `etcd now makes 0.0 revisions a second$`,
+		`^ +600 s +1 +0 +50  /registry/events/ci/\* \(50\)$`, `; now 0.0 revisions a second$`,
 		`^Clients of this member: \d connections? to port`, `\(etcd's HTTP gateway\)$`,
 		`^Names are cut after 256 bytes`, `^Long names are shortened`, `of this node's member only`)
+
+	l.run(ctx, nil, exitOK, []string{"/registry/events/ci/07"}, `^ +100 % .* 1 key +/registry/events/ci/07$`)
+	l.run(ctx, nil, exitOK, []string{"backup.db"}, `^No key begins with this prefix`)
 
 	running := l.environ
 	l.environ = append(running, "QUORUMD_ETCD_DATA_DIR="+t.TempDir())

@@ -70,9 +70,6 @@ func partEnds(ends []int, name string, from int) []int {
 
 // node returns the node of a name, and creates it if necessary. ends are the lengths of its prefixes.
 func (p *prefixes) node(name string, ends []int) *node {
-	if len(name) == len(p.root.name) {
-		return p.root
-	}
 	if n := p.nodes[name]; n != nil {
 		return n
 	}
