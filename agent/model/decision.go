@@ -26,7 +26,8 @@ func Concerns() []Concern {
 // Verdict is what one concern returns in one call of policy.Next.
 type Verdict struct {
 	Reason Reason
-	// Detail names the member, hook or instance, for operators. No code compares it.
+	// Detail names the member, hook or instance, for operators. No code compares it. Other nodes can show it,
+	// so it calls its own node "this node" or "this instance" (see package say).
 	Detail string
 	Action Action
 	// Blocks names concerns whose actions must not run now. Only concerns that policy.Next evaluates

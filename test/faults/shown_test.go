@@ -456,7 +456,7 @@ func TestJudge(t *testing.T) {
 		{"a wait has no end, while no cluster exists", []truth{{}}, waitsUntil(time.Time{}), false, 1},
 		{"a healthy cluster has advice about a script", []truth{ok}, okBut(model.ScriptFailed), false, 0},
 		{"a healthy cluster has a warning that this scenario does not cause", []truth{ok}, okBut(model.WarnLeaderFlapping), false, 1},
-		{"only the details name the instance", []truth{risk}, map[string]peer.Cluster{"i-1": says(model.ClusterAtRisk, strings.Repeat("long ", 32)+"text; i-3 does not respond", "Replace it")}, false, 1},
+		{"only the details name the instance", []truth{risk}, map[string]peer.Cluster{"i-1": says(model.ClusterAtRisk, strings.Repeat("long ", 26)+"i-3 does not respond"+strings.Repeat(" long", 20), "Replace it")}, false, 1},
 		{"a healthy cluster has advice about its voters", []truth{ok}, okBut(model.VotersUnhealthy), false, 1},
 		{"a new agent does not know the state yet, but another agent does", []truth{risk}, map[string]peer.Cluster{"i-1": blank, "i-2": warns}, false, 0},
 		{"no agent knows the state, although etcd can be read", []truth{risk}, map[string]peer.Cluster{"i-1": blank, "i-2": blank}, false, 2},

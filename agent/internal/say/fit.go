@@ -19,7 +19,7 @@ func (t Text) Fit(room int) string {
 		return l.String()
 	}
 	for _, p := range l.pieces {
-		isNamedAnyway := func(o piece) bool { return o.part == 0 && strings.Contains(o.words, p.words) }
+		isNamedAnyway := func(o piece) bool { return o.part == 0 && o.isOrLists(p.words) }
 		if p.kind == node && p.part != 0 && l.parts[p.part].rank == aside && slices.ContainsFunc(l.pieces, isNamedAnyway) {
 			l.parts[p.part].rank = filler
 		}
@@ -80,6 +80,10 @@ func (l *layout) trimQuotes(part int, excess func() int) {
 	}
 }
 
+func (p piece) isOrLists(name string) bool {
+	return p.kind == node && p.words == name || slices.Contains(p.names, Node(name))
+}
+
 func (p piece) counted() string {
 	if len(p.names) < 2 {
 		return p.words
@@ -96,17 +100,10 @@ func (p piece) unnamed() string {
 
 const gap = "..."
 
-// bothEnds shortens a sentence that is longer than room. It leaves out the later clauses if an earlier one ends in time.
-// Otherwise it also keeps the last words, because a sentence often ends with an error.
+// bothEnds shortens a text that is longer than room. It also keeps the last words, because a sentence often ends with
+// an error. It looks only at the spaces, so the result does not depend on how the text is worded.
 func bothEnds(text string, room int) string {
 	all := []rune(text)
-	start := string(all[:max(0, room-len(gap))])
-	if end := strings.LastIndex(start, "; "); end >= shortQuote && isClosed(text[:end]) {
-		return text[:end]
-	}
-	if end := max(strings.LastIndex(start, ", "), strings.LastIndex(start, ": ")); end >= shortQuote && isClosed(text[:end]) {
-		return text[:end] + " " + gap
-	}
 	head := string(all[:room*2/3])
 	head = head[:strings.LastIndex(head, " ")+1]
 	return head + lastWords(text, room-utf8.RuneCountInString(head))
@@ -118,5 +115,3 @@ func lastWords(text string, room int) string {
 	_, tail, _ := strings.Cut(string(all[len(all)-max(0, room-len(gap)):]), " ")
 	return strings.TrimSpace(gap + " " + tail)
 }
-
-func isClosed(text string) bool { return strings.Count(text, "(") == strings.Count(text, ")") }

@@ -93,7 +93,7 @@ func (l *layout) add(t, self Text, in int) {
 		}
 		l.pieces = append(l.pieces, piece{in, node, words, values})
 	case (t.kind == detail || t.kind == failure) && !self.IsEmpty():
-		// A finished sentence has no marks, but all releases use these words for their own node.
+		// These terms are the only marks of a finished sentence, see the comment of the package.
 		name := self.String()
 		l.write(in, t.kind, strings.NewReplacer("this node", name, "This node", name, "this instance", name).Replace(t.words))
 	default:
@@ -136,19 +136,14 @@ func valueFor(name string, values []Text, self Text) (value Text, found bool) {
 	if strings.HasPrefix(strings.ToLower(name), "this ") {
 		return cmp.Or(self, Name(name)), true
 	}
-	kind := strings.TrimRight(name, "23456789")
-	skip := 0
-	if kind != name {
-		skip = int(name[len(kind)] - '1')
-	}
+	kind, number := splitMark(name)
 	for _, v := range values {
 		if v.mark() != kind {
 			continue
 		}
-		if skip == 0 {
+		if number--; number == 0 {
 			return v, true
 		}
-		skip--
 	}
 	return Name("{" + name + "}"), false
 }

@@ -47,6 +47,16 @@ func TestMerge(t *testing.T) {
 	}
 }
 
+// TestEqualSentences checks that a value which is not printed does not make a difference.
+func TestEqualSentences(t *testing.T) {
+	for _, p := range []Phrase{"{this node} does not reach {node}", "{this node} does not reach {nodes}", "{this node} fails"} {
+		of := func(self string) Text { return p.With(Node("c"), Nodes([]string{"c", "d"}), Node(self)) }
+		if of("a") != of("b") {
+			t.Errorf("%q differs between two nodes", of("a"))
+		}
+	}
+}
+
 func TestFit(t *testing.T) {
 	atRisk := func(causes ...Text) Text {
 		return Phrase("<2 of 3 are healthy<, and etcd stops soon>: >{text}").With(Join(causes...))
@@ -70,8 +80,9 @@ func TestFit(t *testing.T) {
 		{silent(first, second), 70, "no report from " + first + " and 1 more"},
 		{silent(first, second), 40, "no report from 2 nodes"},
 		{off(strings.Repeat("x", 253)), 171, "a node is off"},
-		{Detail("the disk of " + first + " is full; " + second + " is off"), 80, "the disk of " + first + " is full"},
-		{Detail("the next start would have a quota of 16.8 MB, which leaves no room for the database: raise it"), 60, "the next start would have a quota of 16.8 MB ..."},
+		{Detail("the next start would have a quota of 16.8 MB, which leaves no room for the database: raise it"), 66, "the next start would have a quota of 16.8 ... database: raise it"},
+		{Detail("the next start would have a quota of 16.8 MB; which leaves no room for the database, raise it"), 66, "the next start would have a quota of 16.8 ... database, raise it"},
+		{Phrase("[{node} reports: ]etcd does not start[ ({error})]").With(Node("etcd"), Error("no disk")), 35, "etcd reports: etcd does not start"},
 		{Detail("the disk of " + first + " and " + second + " is full"), 75, "the disk of " + first + " and ... is full"},
 	} {
 		if got := c.text.Fit(c.room); got != c.want {

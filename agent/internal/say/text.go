@@ -1,5 +1,9 @@
 // Package say keeps a sentence as data until it is printed: a phrase, and typed values such as nodes and figures.
-// So a sentence can be shortened, merged with others, and shown on another node, and no code reads its words.
+// So a sentence can be shortened, merged with others, and shown on another node without regard to its wording.
+//
+// A [Detail] or an [Error] is a finished sentence without such data. It is only shortened at its spaces, and
+// another node puts a name in the place of "this node" and "this instance". The released agents do the same with
+// each text that they read, so these two terms belong to the published format.
 package say
 
 import (
@@ -19,14 +23,38 @@ import (
 //	<opening>    left out before the asides are; an opening within another one is left out first of all
 type Phrase string
 
-// With returns the sentence with its values. It ignores the values of a kind for which the phrase has no mark.
+// With returns the sentence with its values. It drops the values that the phrase does not take, so that they
+// cannot make two equal sentences differ.
 func (p Phrase) With(values ...Text) Text {
 	if p == "{text}" {
 		t, _ := valueFor("text", values, Text{})
 		return t
 	}
-	unused := func(v Text) bool { return !strings.Contains(string(p), "{"+v.mark()) }
+	given := map[string]int{}
+	unused := func(v Text) bool {
+		given[v.mark()]++
+		return given[v.mark()] > p.takes(v.mark())
+	}
 	return newText(phrase, string(p), slices.DeleteFunc(slices.Clone(values), unused))
+}
+
+// takes returns how many values of a kind the phrase needs.
+func (p Phrase) takes(kind string) (n int) {
+	for _, rest, found := strings.Cut(string(p), "{"); found; _, rest, found = strings.Cut(rest, "{") {
+		name, _, _ := strings.Cut(rest, "}")
+		if k, number := splitMark(name); k == kind {
+			n = max(n, number)
+		}
+	}
+	return n
+}
+
+// splitMark returns the kind of a mark, and which value of this kind fills it. The first one is 1.
+func splitMark(name string) (kind string, number int) {
+	if kind = strings.TrimRight(name, "23456789"); kind != name {
+		return kind, int(name[len(kind)] - '0')
+	}
+	return name, 1
 }
 
 // Text is a sentence or a value. The zero Text is empty. Texts can be compared with ==.
@@ -111,7 +139,7 @@ func listOf[S ~string](names []S, last string) Text {
 func Error(text string) Text { return Text{kind: failure, words: text} }
 
 // Detail fills {text} with a finished sentence, as from an adapter or from an agent of an earlier release. A short
-// line keeps its first clauses, or whole words at both of its ends.
+// line keeps whole words at both of its ends.
 func Detail(sentence string) Text {
 	if sentence == "" {
 		return Text{}
