@@ -39,7 +39,7 @@ func ParseStepKind(word string) StepKind {
 }
 
 // NextStep is the advice for an operator. The zero value advises nothing. The agent makes other values with
-// [Config.Advise], and the command line with [Wait], [Run] and [Decide].
+// [Config.Advise]. [Wait], [Run] and [Decide] are for other programs.
 type NextStep struct {
 	Kind StepKind
 	// Do says in words what to do, or what the agents do. Command is a line for a shell, or empty.
@@ -56,8 +56,14 @@ type NextStep struct {
 // Advise returns a declared step for this platform, with its values.
 func (c Config) Advise(s *problem.Step, values ...say.Text) NextStep {
 	s = s.On(c.Platform.Words)
-	words, unit := s.Do.With(values...), say.Unit(shell.Quote(c.EtcdUnitName()))
-	return NextStep{Kind: StepKind(s.Kind), Do: words.String(), Words: words, Command: s.Command.With(append(slices.Clip(values), unit)...).String()}
+	unit := say.Unit(shell.Quote(c.EtcdUnitName()))
+	return NextStep{Kind: StepKind(s.Kind), Command: s.Command.With(append(slices.Clip(values), unit)...).String()}.Saying(s.Do.With(values...))
+}
+
+// Saying returns the step with other words. It sets both Do and Words.
+func (s NextStep) Saying(words say.Text) NextStep {
+	s.Do, s.Words = words.String(), words
+	return s
 }
 
 // Wait returns the advice to wait for something that ends by a given time.
@@ -79,12 +85,10 @@ func (s NextStep) On(node InstanceID) NextStep {
 
 // From returns a step that the agent of another node has advised, as this node must show it.
 func (s NextStep) From(node InstanceID) NextStep {
-	s.Words = s.Words.Or(s.Do).From(string(node))
-	s.Do = s.Words.String()
 	if s.Node == "" && s.Command != "" {
 		s.Node = node
 	}
-	return s
+	return s.Saying(s.Words.Or(s.Do).From(string(node)))
 }
 
 // Naming returns a text that another node has written about itself, with that node's name.
@@ -115,12 +119,31 @@ type Fault struct {
 	Words   say.Text // Cause as data; empty for a fault from an earlier release
 }
 
+// NewFault returns a fault with its cause as words and as data.
+func NewFault(u Urgency, why Reason, cause say.Text, step NextStep) Fault {
+	return Fault{Urgency: u, Reason: why, Cause: cause.String(), Words: cause, Step: step}
+}
+
+// HasCauseOf reports whether both faults have the same cause. It compares their texts only if one lacks the data.
+func (f Fault) HasCauseOf(other Fault) bool {
+	if f.Words.IsEmpty() || other.Words.IsEmpty() {
+		return f.Cause == other.Cause
+	}
+	return f.Words == other.Words
+}
+
 // Opinion is the summary that another agent publishes.
 type Opinion struct {
 	State ClusterState
 	Text  string
 	Step  NextStep
 	Words say.Text // Text as data; empty for an opinion from an earlier release
+}
+
+// Opinion returns what other agents learn from the summary.
+func (s Summary) Opinion() Opinion {
+	line := s.Line()
+	return Opinion{State: s.State, Text: line.String(), Words: line, Step: s.NextStep}
 }
 
 // Span is how long a condition has lasted. Ended is zero while it lasts.

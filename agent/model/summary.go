@@ -85,6 +85,12 @@ const FirstLineLength = 200
 // RunbookURL is the address of the runbook. A [Summary] has the anchor of its section.
 const RunbookURL = "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md"
 
+// Because returns the summary with another reason, cause and step. It sets both Cause and Diagnosis.
+func (s Summary) Because(why Reason, cause say.Text, step NextStep) Summary {
+	s.Reason, s.Cause, s.Diagnosis, s.NextStep = why, cause.String(), cause, step
+	return s
+}
+
 // OnlyWarns reports whether a warning gives the cause and the step, because nothing else is wrong.
 func (s Summary) OnlyWarns() bool { return s.Situation == problem.OnlyWarning }
 
@@ -150,16 +156,15 @@ type ClusterTracking struct {
 // SummarizeMissingCluster explains why this node knows no voters. The parameter joinVerdict is the
 // verdict of the concern join. On a worker, this verdict does not explain the cause.
 func (s *Summary) SummarizeMissingCluster(joinVerdict Verdict) {
-	detail := say.Detail(joinVerdict.Detail)
-	switch s.Reason = joinVerdict.Reason; s.Reason {
+	why, cause := joinVerdict.Reason, say.Detail(joinVerdict.Detail)
+	switch why {
 	case Worker:
-		s.Reason, s.Diagnosis = MembersUnavailable, problem.NoClusterYet.Cause.With()
-	case ClusterMissing:
-		s.Diagnosis = detail
+		why, cause = MembersUnavailable, problem.NoClusterYet.Cause.With()
+	case ClusterMissing: // its detail is the whole cause
 	case StartingEtcd: // its detail contains the errors of all members, which is too long
-		s.Diagnosis = problem.NoClusterYet.Cause.With(say.Reason(s.Reason))
+		cause = problem.NoClusterYet.Cause.With(say.Reason(why))
 	default:
-		s.Diagnosis = problem.NoClusterYet.Cause.With(say.Reason(s.Reason), detail)
+		cause = problem.NoClusterYet.Cause.With(say.Reason(why), cause)
 	}
-	s.Cause, s.NextStep = s.Diagnosis.String(), Config{}.Advise(problem.SeeWait, Explain(s.Reason).Value())
+	*s = s.Because(why, cause, Config{}.Advise(problem.SeeWait, Explain(why).Value()))
 }

@@ -105,13 +105,13 @@ func (w *world) followAdvice() {
 // texts, and the advice about the cluster unless the operator of this file acts on it.
 func (a *agent) publishSummary(s model.Summary) {
 	if s.OnlyWarns() { // other agents do not read that step, and the simulated operators leave warnings alone
-		s.Reason, s.Cause, s.Diagnosis, s.NextStep = "", "", say.Text{}, model.NextStep{}
+		s = s.Because("", say.Text{}, model.NextStep{})
 	}
 	was := a.summary
 	a.summary = s
 	changed := s.Fault.Reason != was.Fault.Reason || s.Fault.Step != was.Fault.Step
 	if o := a.opinion; (a.w.adviceOnly() || a.w.opt.plan != nil) && (s.State != o.State || s.NextStep != o.Step) {
-		a.opinion, changed = model.Opinion{State: s.State, Text: s.Text(), Words: s.Line(), Step: s.NextStep}, true
+		a.opinion, changed = s.Opinion(), true
 	}
 	if changed {
 		a.w.touch(model.SourcePeers)

@@ -36,8 +36,7 @@ func (a *Adviser) OwnFault(s model.Summary) model.Fault {
 // fault returns a declared fault of this node.
 func fault(p *know.Pass, u model.Urgency, of *problem.Problem, values ...say.Text) model.Fault {
 	values = append(values, say.Node(p.View.Self.Instance))
-	cause := of.Cause.With(values...)
-	return model.Fault{Urgency: u, Reason: model.Reason(of.Reason), Cause: cause.String(), Words: cause, Step: p.Config.Advise(of.Step, values...)}
+	return model.NewFault(u, model.Reason(of.Reason), of.Cause.With(values...), p.Config.Advise(of.Step, values...))
 }
 
 // explained returns a fault with the verdict's reason and remedy, or with the steps that quorumd explain has for it.
@@ -155,7 +154,7 @@ func (a *Adviser) memberFault(s model.Summary) model.Fault {
 		return f
 	}
 	if question != nil && question.Local {
-		return model.Fault{Urgency: model.BlocksMember, Reason: question.Reason, Cause: question.Cause, Words: question.Diagnosis, Step: question.NextStep}
+		return model.NewFault(model.BlocksMember, question.Reason, question.Diagnosis, question.NextStep)
 	}
 	if why, disagree := ListsDisagree(a.Pass); disagree && a.Lasts(string(why.Reason), AMoment) {
 		return explained(a.Pass, model.BlocksMember, problem.ChangesNoMember, why)
@@ -259,7 +258,7 @@ func archiveFault(p *know.Pass) model.Fault {
 func localTrouble(p *know.Pass) model.Fault {
 	for _, t := range p.Troubles {
 		if t.Local && !slices.Contains(p.Config.AcceptedWarnings, string(t.Reason)) {
-			return model.Fault{Urgency: model.BlocksUpdates, Reason: t.Reason, Cause: t.Cause.String(), Words: t.Cause, Step: t.Step}
+			return model.NewFault(model.BlocksUpdates, t.Reason, t.Cause, t.Step)
 		}
 	}
 	return model.Fault{}

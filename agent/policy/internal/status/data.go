@@ -85,9 +85,7 @@ func repairStep(a *adviser) model.NextStep {
 		name := know.MemberReport{Voter: wrong[i]}.Name()
 		if voters := len(p.VotersNow()); voters < a.capacity.Desired && !p.CorruptAlarm() {
 			missing := a.awaitVoter(voters)
-			missing.Words = problem.RepairNeedsVoter.With(say.Node(name), missing.Words)
-			missing.Do = missing.Words.String()
-			return missing
+			return missing.Saying(problem.RepairNeedsVoter.With(say.Node(name), missing.Words))
 		}
 		return a.Wait(a.Advise(problem.AwaitRepair, say.Node(name)), waits.JoinsWithin+advice.ARestart, a.Stalled(problem.RepairStalls, name, wrong[i].Instance))
 	}

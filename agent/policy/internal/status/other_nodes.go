@@ -103,7 +103,7 @@ func faultCause(a *adviser) cause {
 	}
 	var same, others []model.InstanceID
 	for _, o := range a.faults[1:] {
-		if o.Cause == f.Cause {
+		if o.HasCauseOf(f.Fault) {
 			same = append(same, o.node)
 		} else {
 			others = append(others, o.node)

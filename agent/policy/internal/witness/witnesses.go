@@ -83,8 +83,8 @@ func Await(what, err string) model.Verdict {
 // two lines of quorumd status then show the cause, and what to do. Each question belongs to one platform.
 func AskOperator(q *problem.Problem, values ...say.Text) model.Verdict {
 	why, cause, step := model.Reason(q.Reason), q.Cause.With(values...), model.Config{}.Advise(q.Step, values...)
-	return model.Verdict{Reason: why, Detail: fmt.Sprintf("%s. %s: %s", cause, step.Do, step.Command),
-		Question: &model.Summary{Reason: why, Cause: cause.String(), Diagnosis: cause, NextStep: step}}
+	question := model.Summary{}.Because(why, cause, step)
+	return model.Verdict{Reason: why, Detail: fmt.Sprintf("%s. %s: %s", question.Cause, step.Do, step.Command), Question: &question}
 }
 
 // AskHere is like AskOperator, for a question that only this node has.
