@@ -22,6 +22,10 @@ func (w *List) Add(p *problem.Problem, values ...say.Text) {
 
 // AddAs adds a warning whose cause or step is that of another problem.
 func (w *List) AddAs(name string, cause say.Text, step model.NextStep) {
+	w.All = append(w.All, model.Warning{Name: name, Detail: detailOf(cause, step), Cause: cause, Step: step})
+}
+
+func detailOf(cause say.Text, step model.NextStep) string {
 	detail := cause.String()
 	if step.Do != "" {
 		detail += "; " + strings.ToLower(step.Do[:1]) + step.Do[1:]
@@ -29,7 +33,7 @@ func (w *List) AddAs(name string, cause say.Text, step model.NextStep) {
 	if step.Command != "" {
 		detail += ": " + step.Command
 	}
-	w.All = append(w.All, model.Warning{Name: name, Detail: detail, Cause: cause, Step: step})
+	return detail
 }
 
 // Last returns the warning that was just added.
@@ -37,7 +41,5 @@ func (w *List) Last() *model.Warning { return &w.All[len(w.All)-1] }
 
 // Describe returns a warning's cause and step as the detail of a verdict.
 func Describe(cfg model.Config, p *problem.Problem, values ...say.Text) string {
-	w := List{Config: cfg}
-	w.Add(p, values...)
-	return w.Last().Detail
+	return detailOf(p.Cause.With(values...), cfg.Advise(p.Step, values...))
 }
