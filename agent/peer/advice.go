@@ -38,17 +38,16 @@ type Diagnosis struct {
 	Do   say.Tree `json:"do,omitzero"`
 }
 
-// words returns the data of both texts. It ignores data that does not give the published text, as from a later
-// release with other marks.
-func (d *Diagnosis) words(text, do string) (_, _ say.Text) {
-	checked := func(tree say.Tree, want string) say.Text {
-		if t := tree.Text(); t.String() == want {
-			return t
-		}
-		return say.Text{}
+// text returns the data of the first text, and do that of the advice. The parameter is the published text.
+func (d *Diagnosis) text(want string) say.Text { return checked(cmp.Or(d, &Diagnosis{}).Text, want) }
+func (d *Diagnosis) do(want string) say.Text   { return checked(cmp.Or(d, &Diagnosis{}).Do, want) }
+
+// checked ignores data that does not give the published text, as from a later release with other marks.
+func checked(tree say.Tree, want string) say.Text {
+	if t := tree.Text(); t.String() == want {
+		return t
 	}
-	d = cmp.Or(d, &Diagnosis{})
-	return checked(d.Text, text), checked(d.Do, do)
+	return say.Text{}
 }
 
 // publish returns both texts within their limit, and their data if there is something to do, and both are whole.
@@ -60,10 +59,7 @@ func publish(text say.Text, step model.NextStep) (_, do string, _ *Diagnosis) {
 	return whole, step.Do, &Diagnosis{text.Tree(), step.Words.Tree()}
 }
 
-func (c Cluster) line() say.Text {
-	line, _ := c.Diagnosis.words(c.Text, c.Do)
-	return line.Or(c.Text)
-}
+func (c Cluster) line() say.Text { return c.Diagnosis.text(c.Text).Or(c.Text) }
 
 // OnlyWarns reports whether a warning gives both lines, because nothing else is wrong.
 func (c Cluster) OnlyWarns() bool { return c.Situation == problem.OnlyWarning }
@@ -111,13 +107,12 @@ func fromFault(f model.Fault) *Fault {
 
 // Step returns the advice in this status, for an operator on another node.
 func (s Status) Step() model.NextStep {
-	_, do := s.Cluster.Diagnosis.words(s.Cluster.Text, s.Cluster.Do)
-	return s.checkedStep(s.Cluster.Do, do, s.Cluster.Command, s.Cluster.Advice)
+	return s.checkedStep(s.Cluster.Do, s.Cluster.Diagnosis, s.Cluster.Command, s.Cluster.Advice)
 }
 
 // checkedStep converts advice of this agent for another one. An operator will paste its command. So a command
 // that is not a known one with plain arguments is not passed on. The operator must read it on this agent's node.
-func (s Status) checkedStep(do string, words say.Text, command string, a Advice) model.NextStep {
+func (s Status) checkedStep(do string, d *Diagnosis, command string, a Advice) model.NextStep {
 	self, node := model.InstanceID(s.Instance), model.InstanceID(a.Node)
 	kind, _ := model.ParseCommand(command)
 	switch {
@@ -126,7 +121,7 @@ func (s Status) checkedStep(do string, words say.Text, command string, a Advice)
 	case a.Kind == "", command != "" && kind == model.NoCommand, node != "" && !node.ValidName():
 		return model.Config{}.Advise(problem.ReadThere).On(self)
 	}
-	return model.NextStep{Kind: model.ParseStepKind(a.Kind), Do: do, Words: words, Command: command, Node: node, Until: a.Until}
+	return model.NextStep{Kind: model.ParseStepKind(a.Kind), Do: do, Words: d.do(do), Command: command, Node: node, Until: a.Until}
 }
 
 func (s Status) opinion() model.Opinion {
@@ -142,8 +137,8 @@ func (s Status) fault() model.Fault {
 	if f == nil {
 		return model.Fault{}
 	}
-	cause, do := f.Diagnosis.words(f.Cause, f.Do)
-	out := model.Fault{Urgency: model.BlocksUpdates, Reason: model.Reason(f.Reason), Cause: f.Cause, Words: cause, Step: s.checkedStep(f.Do, do, f.Command, f.Advice)}
+	out := model.Fault{Urgency: model.BlocksUpdates, Reason: model.Reason(f.Reason), Cause: f.Cause, Words: f.Diagnosis.text(f.Cause),
+		Step: s.checkedStep(f.Do, f.Diagnosis, f.Command, f.Advice)}
 	for u := model.BlocksUpdates; u <= model.BlocksData; u++ {
 		if urgencyWords[u] == f.Blocks {
 			out.Urgency = u
