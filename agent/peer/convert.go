@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"cmp"
 	"maps"
 	"net"
 	"net/url"
@@ -51,10 +50,8 @@ type Identity struct {
 
 // These limits keep a status far below [MaxSize].
 const (
-	maxText     = 400  // bytes of an error or a detail
-	maxSummary  = 4000 // bytes of a text of the summary; it often ends with a command, which must stay whole
-	maxOutcomes = 40
-	keepOutcome = time.Hour // how long a success is listed
+	maxText    = 400  // bytes of an error or a detail
+	maxSummary = 4000 // bytes of a text of the summary; it often ends with a command, which must stay whole
 )
 
 // FromPass returns the status with the agent's observations and its newest decision.
@@ -204,24 +201,6 @@ func fromDecision(v model.View, d model.Decision, sequence uint64) Decision {
 		out.InFlight = &InFlight{Action: f.Action.Kind(), Started: f.Started}
 	}
 	out.Outcomes = withoutFormerDuties(fromOutcomes(v.Outcomes, v.Now), d)
-	return out
-}
-
-// fromOutcomes returns failures and recent successes. If there are more than maxOutcomes, it leaves
-// out the oldest outcomes.
-func fromOutcomes(all map[string]model.Outcome, now time.Time) []Outcome {
-	var out []Outcome
-	for key, r := range all {
-		if r.Failures > 0 || now.Sub(r.Ended) <= keepOutcome {
-			defrag, isDefrag := r.Result.(model.Defragmentation)
-			out = append(out, Outcome{Key: key, Ended: r.Ended, Failures: r.Failures, Error: limitText(r.LastErr), Detail: limitText(r.Detail), Online: isDefrag && !defrag.Offline})
-		}
-	}
-	slices.SortStableFunc(out, func(a, b Outcome) int {
-		return cmp.Or(b.Ended.Compare(a.Ended), cmp.Compare(a.Key, b.Key))
-	})
-	out = out[:min(len(out), maxOutcomes)]
-	slices.SortStableFunc(out, func(a, b Outcome) int { return cmp.Compare(a.Key, b.Key) })
 	return out
 }
 

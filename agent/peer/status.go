@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -300,24 +299,6 @@ type Warning struct {
 type InFlight struct {
 	Action  string    `json:"action"`
 	Started time.Time `json:"started"`
-}
-
-// Outcome is the result of an action's last attempt. Key identifies the action, for example
-// promote/8e9e05c52164694d.
-type Outcome struct {
-	Key      string    `json:"key"`
-	Ended    time.Time `json:"ended"`
-	Failures int       `json:"failures"`
-	Error    string    `json:"error,omitempty"`
-	Detail   string    `json:"detail,omitempty"`
-	// Online reports whether etcd kept running during a defragmentation. Use [Outcome.WasOnline] to read it.
-	Online bool `json:"online,omitempty"`
-}
-
-// WasOnline reports whether the action was a defragmentation during which etcd kept running.
-func (o Outcome) WasOnline() bool {
-	const inOlderReleases = "online" // they have no field for it
-	return o.Online || o.Key == (model.Defragment{}).Key() && strings.HasPrefix(o.Detail, inOlderReleases)
 }
 
 // Fact describes one observation, for example the last read of the member list.
