@@ -24,33 +24,19 @@ func statusError(c peer.Cluster) error {
 	return stateError{exitUnhealthy}
 }
 
-// commandSituations continues the agents' table of situations (agent/policy/internal/status) at its top, with what
-// only the command can see. The first match gives both lines. Without one, an agent's report gives them.
-var commandSituations = []struct {
-	name    string
-	when    func(report) bool
-	cause   func(report) peer.Cluster
-	step    func(report) model.NextStep
-	runbook string
-}{
-	{"AgentHangs", report.onlyAgentHangs, report.hangCause, report.findHang, "the-state-is-unknown"},
-	{"MachineIsBack", report.wouldTerminateLiveMachine, report.bestReport, report.awaitReturn, "a-member-is-down"},
-}
-
-// cluster returns the first two lines of the status.
+// cluster returns the first two lines of the status. What only the command can see comes before an agent's report.
 func (r report) cluster() peer.Cluster {
 	if r.agent != agentDecides {
 		return r.Cluster
 	}
-	for _, s := range commandSituations {
-		if s.when(r) {
-			c := s.cause(r)
-			c.SetStep(s.step(r))
-			c.SetSituation(s.name, s.runbook)
-			return c
-		}
+	if r.onlyAgentHangs() {
+		return peer.AgentHangs(r.Self.Instance, r.Warning)
 	}
-	return r.bestReport()
+	c := r.bestReport()
+	if node := r.returnedInstance(c); node != "" {
+		return peer.MachineIsBack(c, node, time.Now().Add(seenWithin))
+	}
+	return c
 }
 
 // bestReport returns the state of the cluster as this node's agent reports it. If that agent is
@@ -81,30 +67,15 @@ func (r report) onlyAgentHangs() bool {
 	return r.Warning != "" && !slices.ContainsFunc(r.Others, remoteNode.knowsState)
 }
 
-func (r report) hangCause() peer.Cluster {
-	return peer.Cluster{State: string(model.ClusterUnknown), Text: r.Warning}
-}
-
-func (r report) findHang() model.NextStep {
-	return model.Decide("Find out why the agent hangs", model.CmdJournal.With("quorumd")).On(model.InstanceID(r.Self.Instance))
-}
-
-func (r report) wouldTerminateLiveMachine() bool { return r.returnedInstance() != "" }
-
-// returnedInstance returns the instance that an agent advises to terminate, if that instance has just responded to
+// returnedInstance returns the instance that the report c advises to terminate, if that instance has just responded to
 // this command. The advising agent has not seen yet that it is back.
-func (r report) returnedInstance() string {
-	c := r.bestReport()
+func (r report) returnedInstance(c peer.Cluster) string {
 	for _, o := range r.Others {
 		if o.Status != nil && c.Reason == string(model.VotersUnhealthy) && slices.Contains(strings.Fields(c.Command), o.Instance) {
 			return o.Instance
 		}
 	}
 	return ""
-}
-
-func (r report) awaitReturn() model.NextStep {
-	return model.Wait("Wait, because "+r.returnedInstance()+" responds again", time.Now().Add(seenWithin))
 }
 
 // seenWithin is how long an agent needs to notice that another one responds.

@@ -19,33 +19,30 @@ func adviseTermination(third *peer.Status) report {
 	return report{Self: peer.Status{Cluster: c}, Others: []remoteNode{{Instance: "i-b", Status: &peer.Status{}}, {Instance: "i-c", Status: third}}}
 }
 
-// TestCommandSituations checks that each row has its own case, which reaches it, and a section of the runbook.
+// TestCommandSituations checks the lines of each situation that only the command sees, and its section of the runbook.
 func TestCommandSituations(t *testing.T) {
-	cases := map[string]struct {
-		report report
-		want   []string // state, text, advice and command
-	}{
-		"AgentHangs":    {report{Warning: "stalled"}, []string{"unknown", "stalled", "Find out why the agent hangs", "journalctl -u quorumd"}},
-		"MachineIsBack": {adviseTermination(&peer.Status{}), []string{"at-risk", "i-c does not respond", "Wait, because i-c responds again", ""}},
-	}
 	page, err := os.ReadFile("../../docs/runbook.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, row := range commandSituations {
-		if _, found := manual.Parse("runbook", string(page)).Find(row.runbook); !found {
-			t.Errorf("%s refers to docs/runbook.md#%s, which does not exist", row.name, row.runbook)
+	for name, c := range map[string]struct {
+		got  peer.Cluster
+		want []string // state, text, advice and command
+	}{
+		"AgentHangs":    {report{Warning: "stalled"}.cluster(), []string{"unknown", "stalled", "Find out why the agent hangs", "journalctl -u quorumd"}},
+		"MachineIsBack": {adviseTermination(&peer.Status{}).cluster(), []string{"at-risk", "i-c does not respond", "Wait, because i-c responds again", ""}},
+		"AgentWaits":    {peer.AgentWaits(peer.Cluster{State: "unknown", Text: "it starts", Do: "Wait"}), []string{"unknown", "it starts", "Wait", ""}},
+		"AgentFails": {peer.AgentFails("no file"),
+			[]string{"unknown", "no file", "Correct that error, and systemd starts the agent again. To read its log, run", "journalctl -u quorumd"}},
+	} {
+		if got := c.got; got.Situation != name || !slices.Equal([]string{got.State, got.Text, got.Do, got.Command}, c.want) {
+			t.Errorf("%s: got %+v, want %q", name, got, c.want)
 		}
-		if !strings.Contains(string(page), "`"+row.name+"`") {
-			t.Errorf("docs/runbook.md does not name the situation %s", row.name)
+		if _, found := manual.Parse("runbook", string(page)).Find(strings.TrimPrefix(c.got.Runbook, model.RunbookURL+"#")); !found {
+			t.Errorf("%s refers to %s, which does not exist", name, c.got.Runbook)
 		}
-		c, tested := cases[row.name]
-		if !tested {
-			t.Fatalf("%s has no case, or another row has the same name", row.name)
-		}
-		delete(cases, row.name)
-		if got := c.report.cluster(); !row.when(c.report) || !slices.Equal([]string{got.State, got.Text, got.Do, got.Command}, c.want) {
-			t.Errorf("%s: got %+v, want %q", row.name, got, c.want)
+		if !strings.Contains(string(page), "`"+name+"`") {
+			t.Errorf("docs/runbook.md does not name the situation %s", name)
 		}
 	}
 }

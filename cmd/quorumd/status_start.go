@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/control"
-	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/units"
 )
@@ -37,21 +36,18 @@ func (a *app) readState(ctx context.Context, f statusFlags, read statusFunc, cli
 // beforeDecision finds out why this node's agent has returned the error failed instead of a status. If that is
 // unknown, it returns that error.
 func (a *app) beforeDecision(ctx context.Context, f statusFlags, failed error) (report, error) {
-	lines := func(state agentState, situation string, c peer.Cluster) (report, error) {
-		c.SetSituation(situation, "the-state-is-unknown")
+	lines := func(state agentState, c peer.Cluster) (report, error) {
 		return report{Version: 1, Cluster: c, Others: []remoteNode{}, agent: state}, nil
 	}
 	switch {
 	case f.endpoint != "", errors.Is(failed, fs.ErrPermission):
 	case !errors.Is(failed, peer.ErrUnreachable):
 		if c, err := control.NewClient(a.controlPath(f.socket)).Waiting(ctx); err == nil && c != nil {
-			return lines(agentWaits, "AgentWaits", *c)
+			return lines(agentWaits, peer.AgentWaits(*c))
 		}
 	case f.socket == "": // another socket possibly belongs to another unit
 		if text := lastFailure(ctx); text != "" {
-			c := peer.Cluster{State: string(model.ClusterUnknown), Text: text, Local: true}
-			c.SetStep(model.Decide("Correct that error, and systemd starts the agent again. To read its log, run", model.CmdJournal.With("quorumd")))
-			return lines(agentFails, "AgentFails", c)
+			return lines(agentFails, peer.AgentFails(text))
 		}
 	}
 	return report{}, failed

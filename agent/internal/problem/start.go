@@ -1,5 +1,13 @@
 package problem
 
+// The situations that only quorumd status can see. Their first line is that of an agent, or its error.
+var (
+	AgentWaits    = situation("AgentWaits", "", stateUnknown, "", none)
+	AgentFails    = situation("AgentFails", "", stateUnknown, "", decide("Correct that error, and systemd starts the agent again. To read its log, run", agentLog))
+	AgentHangs    = situation("AgentHangs", "", stateUnknown, "", decide("Find out why the agent hangs", agentLog))
+	MachineIsBack = situation("MachineIsBack", "", memberDown, "", wait("Wait, because {node} responds again"))
+)
+
 // The steps before the agent's first decision.
 var (
 	AwaitFirstDecision = wait("Wait, because the agent has not made a decision yet")
