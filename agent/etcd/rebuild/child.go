@@ -11,7 +11,6 @@ import (
 	"io"
 	"iter"
 	"os"
-	"strings"
 	"syscall"
 
 	"github.com/quorumd/quorumd/agent/etcd/internal/child"
@@ -38,12 +37,11 @@ func RunChild(ctx context.Context, j Job, report func(string)) error {
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("build new data for etcd: %w", err)
 	}
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		report(lines.Text())
-	}
+	last, _ := readOutput(out, func(m childOutput) { report(m.Step) }) // without a last message, the exit status tells the result
+	_, _ = io.Copy(io.Discard, out)
 	err = cmd.Wait()
 	if failure := cmd.Failure(); err != nil && failure != "" && ctx.Err() == nil {
-		return childError(failure)
+		return childError{failure, last.Failure}
 	}
 	if err != nil {
 		return fmt.Errorf("build new data for etcd: %w", errors.Join(ctx.Err(), err))
@@ -67,11 +65,17 @@ type childJob struct {
 	Forward *Forward `json:",omitempty"`
 }
 
-// childOutput is one message of a replay. The last one has the result.
+// childOutput is one message of the child process. The last one has the result of a replay, or a failure.
 type childOutput struct {
+	Step    string     `json:",omitempty"`
 	Changes []Change   `json:",omitempty"`
 	Result  *Forwarded `json:",omitempty"`
+	// Failure is a key of knownFailures.
+	Failure string `json:",omitempty"`
 }
+
+// knownFailures has the errors of the child process that callers can recognize.
+var knownFailures = map[string]error{"uncertain": ErrUncertain, "corrupt": ErrCorrupt}
 
 // RunChild runs the replay in a child process, for the same reasons as the function [RunChild]. It reads
 // entries until the replay needs no more. With f.Watch, it calls f.Changed in another goroutine.
@@ -89,8 +93,17 @@ func (f Forward) RunChild(ctx context.Context, entries iter.Seq[logentry.Entry])
 	if err != nil {
 		return result, fmt.Errorf("replay the log: %w", err)
 	}
+	var last childOutput
 	read := make(chan error, 1)
-	go func() { read <- errors.Join(f.readOutput(out, &result), out.Close()) }()
+	go func() {
+		var err error
+		last, err = readOutput(out, func(m childOutput) {
+			for _, c := range m.Changes {
+				f.Changed(c)
+			}
+		})
+		read <- errors.Join(err, out.Close())
+	}()
 	// A write fails only if the child has ended, and then its result tells why.
 	in := bufio.NewWriterSize(pipe, 64<<10)
 	_, _ = in.Write(job)
@@ -101,53 +114,56 @@ func (f Forward) RunChild(ctx context.Context, entries iter.Seq[logentry.Entry])
 	}
 	_, _ = in.Flush(), pipe.Close()
 	unread := <-read
+	if last.Result != nil {
+		result = *last.Result
+	}
 	if err = cmd.Wait(); err == nil {
 		return result, unread
 	}
 	if failure := cmd.Failure(); failure != "" {
-		err = childError(failure)
+		err = childError{failure, last.Failure}
 	}
 	return result, fmt.Errorf("replay the log: %w", cmp.Or(context.Cause(ctx), err))
 }
 
-// readOutput reads the messages of a replay up to its result.
-func (f Forward) readOutput(out io.Reader, result *Forwarded) error {
+// readOutput passes each message to progress, up to the last one, which it returns.
+func readOutput(out io.Reader, progress func(childOutput)) (childOutput, error) {
 	for messages := json.NewDecoder(out); ; {
 		var m childOutput
 		if err := messages.Decode(&m); err != nil {
-			return fmt.Errorf("read the result of the replay: %w", err)
+			return childOutput{}, fmt.Errorf("read the result of the replay: %w", err)
 		}
-		if m.Result != nil {
-			*result = *m.Result
-			return nil
+		if m.Result != nil || m.Failure != "" {
+			return m, nil
 		}
-		for _, c := range m.Changes {
-			f.Changed(c)
-		}
+		progress(m)
 	}
 }
 
-// childError is the text of an error in the child process.
-type childError string
+// childError is an error in the child process. Its code is a key of knownFailures, or empty.
+type childError struct{ text, code string }
 
-func (e childError) Error() string { return string(e) }
-
-// Is lets callers recognize [ErrUncertain] and [ErrCorrupt], although only their text has left the child. The
-// child is the same program, so it has the same texts.
-func (e childError) Is(target error) bool {
-	isKnown := errors.Is(ErrUncertain, target) || errors.Is(ErrCorrupt, target)
-	return isKnown && strings.Contains(string(e), target.Error())
-}
+func (e childError) Error() string { return e.text }
+func (e childError) Unwrap() error { return knownFailures[e.code] }
 
 // Child reads a job from in, runs it and writes its steps to out.
-func Child(ctx context.Context, in io.Reader, out io.Writer) error {
+func Child(ctx context.Context, in io.Reader, out io.Writer) (err error) {
 	var j childJob
 	decoder := json.NewDecoder(in)
 	if err := decoder.Decode(&j); err != nil {
 		return fmt.Errorf("read the job: %w", err)
 	}
+	send := func(m childOutput) { _ = json.NewEncoder(out).Encode(m) } // it fails only if the parent no longer reads
 	if j.Forward != nil {
-		return j.Forward.run(ctx, io.MultiReader(decoder.Buffered(), in), out)
+		err = j.Forward.run(ctx, io.MultiReader(decoder.Buffered(), in), out)
+	} else {
+		err = Run(ctx, j.Job, func(step string) { send(childOutput{Step: step}) })
 	}
-	return Run(ctx, j.Job, func(step string) { fmt.Fprintln(out, step) })
+	for code, known := range knownFailures {
+		if errors.Is(err, known) {
+			send(childOutput{Failure: code})
+			break
+		}
+	}
+	return err
 }
