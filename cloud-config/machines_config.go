@@ -121,7 +121,7 @@ func addedKeyError(problems config.Errors, last int) error {
 		switch e.Origin.Line = 0; {
 		case e.Key == "":
 			e.Problem = "init cannot add its keys at the end: the file must be complete YAML, with each section at the beginning of a line"
-		case strings.Contains(e.Problem, "already set"):
+		case errors.Is(e.Cause, config.ErrRepeated):
 			e.Problem = "init sets this key: remove it; to change the list, use --nodes"
 		}
 		return config.Errors{e}

@@ -1,9 +1,9 @@
 package config
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -47,7 +47,7 @@ func (l *loader) checkCAFile(c Config) {
 		return
 	}
 	// The key's own rule does not know the platform, so its error describes a parameter.
-	if i := slices.IndexFunc(l.errs, func(e Error) bool { return e.Key == key && strings.HasPrefix(e.Problem, "invalid parameter") }); i >= 0 {
+	if i := slices.IndexFunc(l.errs, func(e Error) bool { return e.Key == key && errors.Is(e.Cause, errParameter) }); i >= 0 {
 		l.errs[i].Problem = "invalid path: must be a file such as /etc/quorumd/ca.pem, with only letters, digits and ._/-"
 	}
 	if file := c.Certificates.CA; file != "" && filepath.Dir(file) == filepath.Clean(c.Certificates.Dir) {

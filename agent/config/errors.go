@@ -16,6 +16,17 @@ type Error struct {
 	Key string
 	// Problem describes what is wrong and what is valid.
 	Problem string
+	// Cause is the error that Problem quotes, such as [ErrRepeated], or nil.
+	Cause error
+}
+
+// ErrRepeated is the cause of an [Error] about a key that is set twice.
+var ErrRepeated = errors.New("is already set")
+
+// newError formats the problem as [fmt.Errorf] does.
+func newError(at Origin, key, format string, args ...any) Error {
+	err := fmt.Errorf(format, args...)
+	return Error{Origin: at, Key: key, Problem: err.Error(), Cause: errors.Unwrap(err)}
 }
 
 // These limits keep the messages about a wrong file on one screen.

@@ -181,16 +181,16 @@ func (l *loader) fail(at Origin, key, format string, args ...any) {
 	if key != "" {
 		l.failed[key] = true
 	}
-	l.errs = append(l.errs, Error{Origin: at, Key: key, Problem: fmt.Sprintf(format, args...)})
+	l.errs = append(l.errs, newError(at, key, format, args...))
 }
 
 // tolerate adds a mistake with which the agent still starts.
 func (l *loader) tolerate(at Origin, key, format string, args ...any) {
-	l.mistakes = append(l.mistakes, Error{Origin: at, Key: key, Problem: fmt.Sprintf(format, args...)})
+	l.mistakes = append(l.mistakes, newError(at, key, format, args...))
 }
 
 func (l *loader) warn(at Origin, key, format string, args ...any) {
-	l.warnings = append(l.warnings, Error{Origin: at, Key: key, Problem: fmt.Sprintf(format, args...)})
+	l.warnings = append(l.warnings, newError(at, key, format, args...))
 }
 
 // applyEnviron applies the variables. If a variable occurs twice, the last value wins, as in a

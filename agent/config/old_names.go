@@ -42,17 +42,17 @@ func presentEnv(name string) string {
 func (l *loader) set(f field, at Origin, parse func() error) {
 	before, was := l.from[f.key], f.val.String()
 	if err := parse(); err != nil {
-		l.fail(at, f.key, "%v", err)
+		l.fail(at, f.key, "%w", err)
 		return
 	}
 	again, same := before != (Origin{}) && before.File == at.File, f.val.String() == was
 	switch oneName := before.Env == at.Env && before.OldKey == at.OldKey; {
 	case again && oneName && same:
-		l.warn(at, f.key, "is already set at line %d: remove one of the two lines", before.Line)
+		l.warn(at, f.key, "%w at line %d: remove one of the two lines", ErrRepeated, before.Line)
 	case again && oneName:
-		l.tolerate(at, f.key, "is already set at line %d, and that value has no effect: remove one of the two lines", before.Line)
+		l.tolerate(at, f.key, "%w at line %d, and that value has no effect: remove one of the two lines", ErrRepeated, before.Line)
 	case again && !same:
-		l.fail(at, f.key, "is already set to another value (%s): set it only once", before)
+		l.fail(at, f.key, "%w to another value (%s): set it only once", ErrRepeated, before)
 		return
 	}
 	l.from[f.key] = at

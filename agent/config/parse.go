@@ -65,7 +65,7 @@ func (l *loader) applySection(prefix string, n *yaml.Node) {
 		}
 		key := prefix + foldKey(k.Value)
 		if line, twice := seen[key]; twice {
-			l.fail(at, quoteKey(key), "is already set at line %d", line)
+			l.fail(at, quoteKey(key), "%w at line %d", ErrRepeated, line)
 			continue
 		}
 		seen[key] = k.Line

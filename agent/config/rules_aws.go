@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -29,7 +30,10 @@ func zone(s string) (string, error) {
 	return "", fmt.Errorf("invalid zone %q: must be the id of a Route 53 hosted zone, such as Z0123456789ABCDEFGHIJ", s)
 }
 
-var parameterPattern = regexp.MustCompile(`^(/[a-zA-Z0-9_.-]+)+$`)
+var (
+	parameterPattern = regexp.MustCompile(`^(/[a-zA-Z0-9_.-]+)+$`)
+	errParameter     = errors.New("invalid parameter")
+)
 
 func ssmParameter(s string) (string, error) {
 	valid := func(s string) bool { return len(s) <= 900 && parameterPattern.MatchString(s) }
@@ -37,9 +41,9 @@ func ssmParameter(s string) (string, error) {
 	case s == "" || valid(s):
 		return s, nil
 	case valid(meant) && !meansOff(s) && !meansOn(s):
-		return "", fmt.Errorf("invalid parameter %q: must begin with / and not end with it, so write %s", s, meant)
+		return "", fmt.Errorf("%w %q: must begin with / and not end with it, so write %s", errParameter, s, meant)
 	}
-	return "", fmt.Errorf("invalid parameter %q: must be the name of an SSM parameter such as /quorumd/etcd/ca, or empty", s)
+	return "", fmt.Errorf("%w %q: must be the name of an SSM parameter such as /quorumd/etcd/ca, or empty", errParameter, s)
 }
 
 // backupURL also reads a directory without file://.
