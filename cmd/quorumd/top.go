@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
-	"strings"
 	"sync"
 	"time"
 
@@ -44,6 +43,7 @@ type topReport struct {
 type missingPart struct {
 	Part   string `json:"part"`
 	Reason string `json:"reason"`
+	err    error
 }
 
 func (a *app) topCommand() *cobra.Command {
@@ -148,13 +148,13 @@ func (a *app) topOfMember(ctx context.Context, r *topReport) error {
 		return fmt.Errorf("read the keys: %w\nread the clients: %w", errData, errClients)
 	}
 	if errData != nil {
-		r.Missing = append(r.Missing, missingPart{"data", errData.Error()})
+		r.Missing = append(r.Missing, missingPart{"data", errData.Error(), errData})
 	} else {
 		r.Data, r.Notes = &data, append(r.Notes, data.Notes...)
 		r.addActivity(ctx, pid, began)
 	}
 	if errClients != nil {
-		r.Missing = append(r.Missing, missingPart{"clients", errClients.Error()})
+		r.Missing = append(r.Missing, missingPart{"clients", errClients.Error(), errClients})
 	} else {
 		r.Clients, r.Notes = &clients, append(r.Notes, clients.Notes...)
 	}
@@ -210,24 +210,15 @@ func (a *app) topOfSnapshot(ctx context.Context, r *topReport, snapshot string) 
 	return nil
 }
 
-// restoreToTop changes the remedies for a snapshot that cannot be read. An operator who only wants to look at it
-// must not be told to restore it.
-var restoreToTop = strings.NewReplacer("quorumd restore -", "quorumd top --snapshot -", "to restore a download", "to read a download",
-	"and restore that file", "and name that file")
-
 func (a *app) unpackSnapshot(ctx context.Context, cfg config.Config, snapshot string) (*restore.Data, error) {
 	if isStdin(snapshot) && isTerminal(os.Stdin) {
 		return nil, mistake("standard input is a terminal: pipe the snapshot into the command, or name its file")
 	}
-	data, err := restore.OpenSnapshot(ctx, cfg, restore.Options{Snapshot: snapshot, NoChecksum: true, Stdin: a.ui.in, Progress: a.ui.progress(),
+	return restore.OpenSnapshot(ctx, cfg, "quorumd top --snapshot -", restore.Options{Snapshot: snapshot, NoChecksum: true, Stdin: a.ui.in, Progress: a.ui.progress(),
 		Store: func(ctx context.Context, url string) (*backup.Store, error) {
 			if url == "" && cfg.Backup.URL == "" {
 				return nil, mistake("no backup URL is configured: set backup.url in quorumd.yaml, or name the backup by its URL")
 			}
 			return a.backupStore(ctx, url)
 		}})
-	if err != nil && restoreToTop.Replace(err.Error()) != err.Error() {
-		err = errors.New(restoreToTop.Replace(err.Error()))
-	}
-	return data, err
 }

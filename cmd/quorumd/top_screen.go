@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -57,7 +58,12 @@ func (s *topScreen) report(r *topReport) {
 	}
 	for _, m := range r.Missing {
 		s.title(map[string]string{"data": "Keys and leases", "clients": "Clients"}[m.Part], "unknown")
-		s.paragraph("  ", m.Reason)
+		if other, ok := errors.AsType[top.RunElsewhere](m.err); ok {
+			s.paragraph("  ", other.Why)
+			fmt.Fprintf(s, "    %s\n", other.Command) // a broken line could not be pasted
+		} else {
+			s.paragraph("  ", m.Reason)
+		}
 	}
 	s.footer(r)
 }
@@ -242,15 +248,10 @@ func (s *topScreen) title(name, format string, args ...any) {
 	s.WriteString("\n")
 }
 
-// paragraph breaks a text into lines. A command at its end gets a line of its own.
+// paragraph breaks a text into lines.
 func (s *topScreen) paragraph(indent, text string) {
-	text, command, hasCommand := strings.Cut(clean(text), "run: ")
-	if hasCommand {
-		defer fmt.Fprintf(s, "%s  %s\n", indent, command)
-		text += "run:"
-	}
 	line := indent
-	for word := range strings.SplitSeq(text, " ") {
+	for word := range strings.SplitSeq(clean(text), " ") {
 		if line != indent && utf8.RuneCountInString(line+word) > screenWidth {
 			s.WriteString(strings.TrimSuffix(line, " ") + "\n")
 			line = indent

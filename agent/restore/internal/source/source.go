@@ -4,6 +4,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,8 @@ type Options struct {
 	// NoChecksum allows a copy of etcd's database, which has no checksum.
 	NoChecksum bool
 	Stdin      io.Reader
+	// PipeTo is the caller's command for a snapshot on standard input, which errors advise. The default is that of a restore.
+	PipeTo string
 	// Store opens the backup store at a URL, or the configured one if the URL is empty.
 	Store func(ctx context.Context, url string) (*backup.Store, error)
 	// TempDirs are the possible directories for a temporary copy. Open takes the one with the most free
@@ -41,6 +44,8 @@ type Options struct {
 	// Progress is called often, with a verb such as "unpacked" and a number of bytes. total can be 0.
 	Progress func(verb string, done, total int64)
 }
+
+func (o Options) pipeTo() string { return cmp.Or(o.PipeTo, "quorumd restore -") }
 
 // Snapshot is a checked snapshot.
 type Snapshot struct {
@@ -153,7 +158,7 @@ func (o *opener) find(ctx context.Context, argument string) (*Snapshot, error) {
 	case missing == nil:
 		return o.fromFile(ctx, argument)
 	case isURL && scheme != "s3" && scheme != "file":
-		return nil, fmt.Errorf("the URL must begin with s3:// or file://; to restore a download, run: curl -fsSL %s | quorumd restore -", shell.Quote(argument))
+		return nil, fmt.Errorf("the URL must begin with s3:// or file://; to use a download, run: curl -fsSL %s | %s", shell.Quote(argument), o.pipeTo())
 	case isBackup:
 		return o.fromBackup(ctx, storeURL, name, argument)
 	case isURL && scheme == "s3":
@@ -187,7 +192,7 @@ func (o *opener) fromFile(ctx context.Context, path string) (*Snapshot, error) {
 }
 
 func (o *opener) fromStream(ctx context.Context, r io.Reader) (*Snapshot, error) {
-	found, err := unpack.Snapshot(ctx, r, &o.disk, func(done int64) { o.Progress("read", done, 0) })
+	found, err := unpack.Snapshot(ctx, r, &o.disk, o.pipeTo(), func(done int64) { o.Progress("read", done, 0) })
 	if err != nil {
 		return nil, err
 	}

@@ -77,10 +77,10 @@ var foreign = []struct{ signature, what, command string }{
 }
 
 // whatIs describes a file of an unknown format. isForeign is true if it possibly contains a snapshot.
-func whatIs(head []byte) (text string, isForeign bool) {
+func whatIs(head []byte, pipeTo string) (text string, isForeign bool) {
 	for _, f := range foreign {
 		if bytes.HasPrefix(head, []byte(f.signature)) {
-			return "is " + f.what + ", which quorumd cannot read: run '" + f.command + " | quorumd restore -'", true
+			return "is " + f.what + ", which quorumd cannot read: run '" + f.command + " | " + pipeTo + "'", true
 		}
 	}
 	if len(head) == 0 {

@@ -43,9 +43,9 @@ const maxListed = 5
 
 // Snapshot copies the snapshot in a file to the disk. It also reads all other files in an archive, so
 // it returns an error if the archive is incomplete, or has a second snapshot. It calls progress with the
-// number of unpacked bytes.
-func Snapshot(ctx context.Context, r io.Reader, disk Disk, progress func(done int64)) (Found, error) {
-	s := &search{ctx: ctx, disk: disk, progress: progress}
+// number of unpacked bytes. An error can advise a pipe into the command pipeTo.
+func Snapshot(ctx context.Context, r io.Reader, disk Disk, pipeTo string, progress func(done int64)) (Found, error) {
+	s := &search{ctx: ctx, disk: disk, pipeTo: pipeTo, progress: progress}
 	err := s.visit(r, "", 0)
 	switch {
 	case ctx.Err() != nil:
@@ -53,7 +53,7 @@ func Snapshot(ctx context.Context, r io.Reader, disk Disk, progress func(done in
 	case err != nil:
 		return Found{}, s.explain(err)
 	case len(s.snapshots) > 1:
-		return Found{}, fmt.Errorf("the archive contains %d snapshots (%s): unpack the one that you want, and restore that file", len(s.snapshots), list(s.snapshots, len(s.snapshots)))
+		return Found{}, fmt.Errorf("the archive contains %d snapshots (%s): unpack the one that you want, and use that file", len(s.snapshots), list(s.snapshots, len(s.snapshots)))
 	case len(s.snapshots) == 1:
 		return s.found, nil
 	case s.hint != "":
@@ -72,7 +72,7 @@ func (s *search) explain(err error) error {
 	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, zip.ErrFormat):
 		return fmt.Errorf("the file is incomplete, because it ends too early: copy it again, or use another snapshot (%w)", err)
 	case errors.Is(err, zip.ErrAlgorithm), errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded), errors.Is(err, zstd.ErrUnknownDictionary):
-		return fmt.Errorf("quorumd cannot read this kind of compression: unpack the snapshot yourself, and restore that file (%w)", err)
+		return fmt.Errorf("quorumd cannot read this kind of compression: unpack the snapshot yourself, and use that file (%w)", err)
 	}
 	return fmt.Errorf("the file is damaged: copy it again, or use another snapshot (%w)", err)
 }
@@ -96,6 +96,7 @@ func list(names []string, count int) string {
 type search struct {
 	ctx      context.Context
 	disk     Disk
+	pipeTo   string
 	progress func(done int64)
 	done     int64
 	failure  error // see fail
@@ -159,7 +160,7 @@ func (s *search) addSnapshot(r io.Reader, entry string, size int64) (err error) 
 }
 
 func (s *search) addOther(r io.Reader, entry string, head []byte) error {
-	what, isForeign := whatIs(head)
+	what, isForeign := whatIs(head, s.pipeTo)
 	if entry == "" {
 		return s.fail(errors.New("the content " + what)) // do not read the rest, which can be endless
 	}
@@ -214,7 +215,7 @@ func (s *search) visitTar(r io.Reader, depth int) error {
 		h, err := archive.Next()
 		switch {
 		case errors.Is(err, io.EOF) && cut:
-			return s.fail(errors.New("the tar file is incomplete, because it has no end mark: copy it again, or unpack the snapshot with tar, and restore that file"))
+			return s.fail(errors.New("the tar file is incomplete, because it has no end mark: copy it again, or unpack the snapshot with tar, and use that file"))
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
@@ -245,7 +246,7 @@ func (s *search) visitZip(file, r io.Reader, depth int) error {
 	archive.RegisterDecompressor(zstd.ZipMethodWinZip, zstd.ZipDecompressor())
 	for _, f := range archive.File {
 		if f.Flags&1 != 0 {
-			return s.fail(errors.New("the zip file has a password: unpack the snapshot with unzip, and restore that file"))
+			return s.fail(errors.New("the zip file has a password: unpack the snapshot with unzip, and use that file"))
 		}
 		if !f.Mode().IsRegular() {
 			continue

@@ -81,12 +81,17 @@ func startWatch(m Member) (w *watch, err error) {
 	return w, w.findProcesses()
 }
 
+// RunElsewhere is an error that ends with a command.
+type RunElsewhere struct{ Why, Command string }
+
+func (e RunElsewhere) Error() string { return e.Why + " " + e.Command }
+
 // listeners returns the member's sockets on the client port. Another etcd can use the same port on another address.
 func (m Member) listeners() ([]socket, error) {
 	own, errOwn := os.Readlink("/proc/self/ns/net")
 	if its, err := os.Readlink(procPath(m.PID, "ns/net")); err == nil && errOwn == nil && its != own {
-		return nil, fmt.Errorf("etcd runs in another network namespace; to see its clients, run: %s quorumd top",
-			shell.Command("nsenter --net --target", strconv.Itoa(m.PID)))
+		return nil, RunElsewhere{"etcd runs in another network namespace; to see its clients, run:",
+			shell.Command("nsenter --net --target", strconv.Itoa(m.PID)) + " quorumd top"}
 	}
 	all, err := listSockets(listening, m.ClientPort, 0)
 	if err != nil {
