@@ -172,7 +172,7 @@ func explainUnreachable(path string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return unreachableError{fmt.Sprintf("permission denied on the control socket %s: run the command as root", path), err}
-	case errors.Is(err, peer.ErrUnreachable) && shortError(err) == "timed out":
+	case errors.Is(err, peer.ErrUnreachable) && timedOut(err):
 		return unreachableError{fmt.Sprintf("the agent of this node hangs: it does not respond on %s\n"+
 			"Keep the output of 'journalctl -u quorumd', then run 'systemctl restart quorumd'. That does not stop etcd.", path), err}
 	case errors.Is(err, peer.ErrUnreachable):
@@ -288,11 +288,7 @@ func (o *remoteNode) poll(ctx context.Context, client *http.Client) {
 // shortError returns only the last part of an error if the agent cannot be reached, for example
 // "connection refused". The other parts repeat the URL.
 func shortError(err error) string {
-	var dial interface {
-		error
-		Timeout() bool
-	}
-	if errors.As(err, &dial) && dial.Timeout() {
+	if timedOut(err) {
 		return "timed out"
 	}
 	msg := err.Error()
@@ -300,6 +296,14 @@ func shortError(err error) string {
 		return msg[i+2:]
 	}
 	return msg
+}
+
+func timedOut(err error) bool {
+	var dial interface {
+		error
+		Timeout() bool
+	}
+	return errors.As(err, &dial) && dial.Timeout()
 }
 
 // watch repeats readState until ctx ends. If the agent does not respond, it prints the error and

@@ -54,7 +54,9 @@ func (p *waitPrinter) showWait(ctx context.Context, own peer.Status, id model.In
 		case "", model.Idle, model.HealthUnknown, model.LockUnavailable, model.AcquiringLock, model.ReleasingLock, model.Busy, model.Refreshing, model.Defragmenting:
 			return false
 		}
-		step = strings.TrimSuffix(strings.TrimPrefix(ver.Reason+": "+ver.Detail, string(model.ApplyingChange)+": "), ": ")
+		if step = ver.Detail; ver.Reason != string(model.ApplyingChange) {
+			step = strings.TrimSuffix(ver.Reason+": "+ver.Detail, ": ")
+		}
 	}
 	p.sayOnce(string(id) + ": " + step)
 	return true
