@@ -28,17 +28,17 @@ func (w *world) followDataAdvice() {
 	switch model.WithoutVariables(s.Command) {
 	case model.RejoinCommand:
 		w.machine(s.Node).rejoinOrReplace()
-	case "quorumd lock release":
+	case model.CmdReleaseLock.String():
 		if holder := w.machine(s.Node); holder != nil {
 			w.releaseOperatorLock(holder)
 		}
 	case model.VerifyCommand:
 		m.requestVerify()
-	case "etcdctl alarm disarm":
+	case model.CmdDisarm.String():
 		if c.leader != 0 {
 			c.endCorruptAlarm()
 		}
-	case "quorumd explain " + string(model.DataDiffers):
+	case model.Explain(model.DataDiffers).String():
 		w.chooseCopy(c, m.agent.verify.Findings)
 	default:
 		w.replaceBadDisk(s)

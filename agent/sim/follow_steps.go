@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/lifecycle"
 )
 
 // This file has what the operator of follow.go does for each command and each decision.
@@ -156,7 +157,7 @@ func (w *world) followWords(m *machine, s model.Summary, text string) bool {
 		m.terminate()
 		return true
 	}
-	if unknown, ok := w.listedIn(text, gone); ok && strings.Contains(text, "quorumd:cluster-id") {
+	if unknown, ok := w.listedIn(text, gone); ok && strings.Contains(text, lifecycle.ClusterTag) {
 		w.logf("", "an operator removes %s from the group's tag", unknown)
 		w.awsFaultAt = w.now
 		for _, g := range w.groups {

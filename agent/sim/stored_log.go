@@ -337,9 +337,22 @@ func withoutLog(_ model.Config, v *model.View) {
 
 // keepBackupAfterShortLog continues with the snapshot alone, although only the log was newer than the survivor.
 func keepBackupAfterShortLog(_ model.Config, v model.View, d *model.Decision) {
-	if write, ok := d.Action.(model.WriteRecord); ok && write.Why == "log shortened" {
-		r := *v.Record.Recovery
+	write, ok := d.Action.(model.WriteRecord)
+	if !ok || write.Record.Recovery == nil || v.Record.Recovery == nil {
+		return
+	}
+	if r := *v.Record.Recovery; hasShortLog(v) && write.Record.Recovery.Snapshot.Log.Index < r.Snapshot.Log.Index {
 		r.Snapshot.Log, write.Record.Recovery = model.LogPoint{}, &r
 		d.Action = write
 	}
+}
+
+// hasShortLog reports whether a replay of the stored log has ended early.
+func hasShortLog(v model.View) bool {
+	for _, o := range v.Outcomes {
+		if _, short := o.Result.(model.ShortLog); short {
+			return true
+		}
+	}
+	return false
 }
