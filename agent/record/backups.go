@@ -46,12 +46,5 @@ func (s Store) SaveOtherBackups(all OtherBackups) error {
 	for node, b := range all {
 		saved[node] = savedBackup(b)
 	}
-	data, err := json.MarshalIndent(saved, "", "  ")
-	if err == nil {
-		err = s.WriteFile(backupsFile, append(data, '\n'))
-	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", s.path(backupsFile), err)
-	}
-	return nil
+	return s.writeJSON(backupsFile, saved)
 }

@@ -2,7 +2,6 @@ package record
 
 import (
 	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -44,12 +43,5 @@ func (s Store) saveHistory(r model.Record) error {
 	if have.Agreed == r.Data.Agreed && have.Repair.Member == r.Data.Repair.Member && have.Repair.At.Equal(r.Data.Repair.At) {
 		return nil
 	}
-	data, err := json.MarshalIndent(fileHistory{historyVersion, r.Instance, r.Data.Agreed, fileRepair(r.Data.Repair)}, "", "  ")
-	if err == nil {
-		err = s.WriteFile(historyFile, append(data, '\n'))
-	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", historyFile, err)
-	}
-	return nil
+	return s.writeJSON(historyFile, fileHistory{historyVersion, r.Instance, r.Data.Agreed, fileRepair(r.Data.Repair)})
 }

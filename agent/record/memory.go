@@ -1,6 +1,7 @@
 package record
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -81,6 +82,18 @@ func (s Store) WriteFile(name string, data []byte) error {
 		}
 		return err
 	})
+}
+
+// writeJSON is like WriteFile, for a value that people can also read. Its error names the file.
+func (s Store) writeJSON(name string, value any) error {
+	data, err := json.MarshalIndent(value, "", "  ")
+	if err == nil {
+		err = s.WriteFile(name, append(data, '\n'))
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", s.path(name), err)
+	}
+	return nil
 }
 
 // read reads a file in state_dir. For a lost file, it returns the remembered content, so that the agent

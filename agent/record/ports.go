@@ -2,7 +2,6 @@ package record
 
 import (
 	"encoding/json"
-	"fmt"
 
 	"github.com/quorumd/quorumd/agent/durable"
 )
@@ -33,12 +32,5 @@ func (s Store) SaveEtcdPorts(ports map[string]string) error {
 	if len(ports) == 0 {
 		return durable.Remove(s.path(portsFile))
 	}
-	data, err := json.MarshalIndent(savedPorts{portsVersion, ports}, "", "  ")
-	if err == nil {
-		err = s.WriteFile(portsFile, append(data, '\n'))
-	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", s.path(portsFile), err)
-	}
-	return nil
+	return s.writeJSON(portsFile, savedPorts{portsVersion, ports})
 }

@@ -45,12 +45,5 @@ func (s Store) LoadReplaced(cluster model.ClusterID) ([]model.ClusterID, error) 
 
 // SaveReplaced saves that a restored cluster replaces others.
 func (s Store) SaveReplaced(cluster model.ClusterID, replaced []model.ClusterID) error {
-	data, err := json.MarshalIndent(savedReplaced{replacedVersion, cluster, replaced}, "", "  ")
-	if err == nil {
-		err = s.WriteFile(replacedFile, append(data, '\n'))
-	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", s.path(replacedFile), err)
-	}
-	return nil
+	return s.writeJSON(replacedFile, savedReplaced{replacedVersion, cluster, replaced})
 }

@@ -2,7 +2,6 @@ package record
 
 import (
 	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -48,12 +47,5 @@ func (s Store) LoadUploaders(cluster model.ClusterID) Uploaders {
 
 // SaveUploaders replaces the saved uploaders.
 func (s Store) SaveUploaders(cluster model.ClusterID, all Uploaders) error {
-	data, err := json.MarshalIndent(savedUploaders{uploadersVersion, cluster, all}, "", "  ")
-	if err == nil {
-		err = s.WriteFile(uploadersFile, append(data, '\n'))
-	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", s.path(uploadersFile), err)
-	}
-	return nil
+	return s.writeJSON(uploadersFile, savedUploaders{uploadersVersion, cluster, all})
 }
