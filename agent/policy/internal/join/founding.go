@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -76,7 +77,7 @@ func buildFounded(p *know.Pass, f model.Founding) model.Verdict {
 		return saveFounding(p, model.WriteRecord{Why: "cluster given up", Record: rec}, fmt.Sprintf("cluster %s does not start, because a node belongs to cluster %s", id, other))
 	}
 	if missing := WithoutFence(p, id); len(missing) > 0 {
-		return model.Verdict{Reason: model.Bootstrapping, Detail: fmt.Sprintf("cluster %s starts when its id is saved on %s", id, names(missing))}
+		return model.Verdict{Reason: model.Bootstrapping, Detail: fmt.Sprintf("cluster %s starts when its id is saved on %s", id, say.Commas(missing))}
 	}
 	build := model.BuildEmpty{Token: f.Proposal().Token(), PeerURL: f.Founder.PeerURL, Above: f.Above}
 	ver := p.Step(build, "writing the data of cluster "+id.String())

@@ -175,12 +175,3 @@ func machineObstacle(p *know.Pass) string {
 	}
 	return ""
 }
-
-// names joins the names of nodes with commas.
-func names[S ~string](all []S) string {
-	var b strings.Builder
-	for _, name := range all {
-		b.WriteString(", " + string(name))
-	}
-	return strings.TrimPrefix(b.String(), ", ")
-}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -74,7 +75,7 @@ func commitFounding(p *know.Pass, r model.Request, f model.Founding) model.Verdi
 		return know.Refuse(r, model.RequestRefused, fmt.Sprintf("no new cluster starts, because a node has just learned of cluster %s: run %s", c, model.CmdStatus))
 	}
 	if missing := notAgreed(p, rec.Proposal); len(missing) > 0 {
-		return undecided("waiting for the agreement of " + names(missing))
+		return undecided("waiting for the agreement of " + say.Commas(missing).String())
 	}
 	rec.Proposal = f.Proposal()
 	rec.Proposal.Committed = true
