@@ -149,6 +149,8 @@ func NeedsNoSlot(p *know.Pass, m model.Member) bool {
 	return (holds || p.RefusesWrites()) && (m.Learner || p.IsFailing(m))
 }
 
+// slotText is stored in the lock, where it tells a restarted agent of any release whose removal can be pending.
+// So its words must not change.
 func slotText(p *know.Pass, m model.Member) string { return "removal of " + string(nodeOf(p, m)) }
 
 // removeMember returns the next step to remove the member of a node that is on no list.

@@ -28,7 +28,8 @@ func releaseNamesUpdates(p *know.Pass) bool {
 	return strings.HasPrefix(p.View.Self.OS, "Fedora CoreOS ")
 }
 
-// clientText returns the text for the slot of a FleetLock client.
+// clientText returns the text for the slot of a FleetLock client. After the reboot, an agent of any release compares
+// it with the stored one, so its words must not change.
 func clientText(p *know.Pass) string {
 	if !releaseNamesUpdates(p) {
 		return ""

@@ -1,0 +1,81 @@
+package imports
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+var (
+	// searches matches the functions that look for a text.
+	searches = regexp.MustCompile(`^(Contains|HasPrefix|HasSuffix|Cut|CutPrefix|CutSuffix|TrimPrefix|TrimSuffix|Index|LastIndex|Replace|ReplaceAll|NewReplacer|MustCompile)$`)
+	twoWords = regexp.MustCompile(`[a-z] [a-z]`)
+)
+
+// literals returns the strings of a file. Those that it looks for, or compares with, are in sought.
+func literals(f *ast.File) (sought, written []*ast.BasicLit) {
+	var operands []ast.Expr
+	ast.Inspect(f, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.CallExpr:
+			if name, ok := n.Fun.(*ast.SelectorExpr); ok && searches.MatchString(name.Sel.Name) {
+				operands = append(operands, n.Args...)
+			}
+		case *ast.BinaryExpr:
+			if n.Op == token.EQL || n.Op == token.NEQ {
+				operands = append(operands, n.X, n.Y)
+			}
+		case *ast.CaseClause:
+			operands = append(operands, n.List...)
+		case *ast.BasicLit:
+			if n.Kind == token.STRING && slices.Contains(operands, ast.Expr(n)) {
+				sought = append(sought, n)
+			} else if n.Kind == token.STRING {
+				written = append(written, n)
+			}
+		}
+		return true
+	})
+	return sought, written
+}
+
+// TestNoCodeReadsOurWording checks that neither the product nor the simulator looks for words that one of our own
+// texts has. A better wording would then change what they do.
+func TestNoCodeReadsOurWording(t *testing.T) {
+	allowed := []string{
+		"this node", "This node", "this instance", "{this instance}", // a part of the published format, see package say
+		"deadline exceeded", "handshake failed", "error reading server preface", "failed to verify flags", // Go, gRPC and etcd write these
+	}
+	all, fset := list(t), token.NewFileSet()
+	binary := module + "/cmd/quorumd"
+	var sought []*ast.BasicLit
+	var ours strings.Builder
+	for _, path := range append(all[binary].Deps, binary, module+"/agent/sim") {
+		if !below(path, module) {
+			continue
+		}
+		for _, name := range all[path].GoFiles {
+			f, err := parser.ParseFile(fset, filepath.Join(all[path].Dir, name), nil, parser.SkipObjectResolution)
+			if err != nil {
+				t.Fatal(err)
+			}
+			more, written := literals(f)
+			sought = append(sought, more...)
+			for _, lit := range written {
+				ours.WriteString(lit.Value)
+			}
+		}
+	}
+	for _, lit := range sought {
+		text, _ := strconv.Unquote(lit.Value) // a parsed file has valid strings
+		if twoWords.MatchString(text) && strings.Contains(ours.String(), text) && !slices.Contains(allowed, text) {
+			t.Errorf("%s: %q is a part of our own texts; decide by a value, such as a reason or a wrapped error", fset.Position(lit.Pos()), text)
+		}
+	}
+}
