@@ -6,7 +6,7 @@ go 1.26.0
 tool honnef.co/go/tools/cmd/staticcheck
 
 require (
-	// Reads Zincati's settings.
+	// Reads the settings of Zincati and of container runtimes.
 	github.com/BurntSushi/toml v1.4.1-0.20240526193622-a339e1f7089c
 	// Tests: checks that histories of the lock are linearizable.
 	github.com/anishathalye/porcupine v1.3.1

@@ -64,7 +64,8 @@
 //
 //	agent/internal/backupjobs        uploads the snapshots and the log of this node's member
 //	agent/backup                     stores snapshots and the log in S3 or in a directory
-//	agent/reserve                    keeps quorumd's files from taking the space that etcd needs
+//	agent/reserve                    keeps quorumd's files from taking the space that etcd or a kubelet needs
+//	agent/internal/kubelet           the directories of this machine's kubelet, and its limits for evictions
 //	agent/internal/logentry          the entries of the stored log
 //	agent/internal/replay            turns a snapshot and the log into a later snapshot
 //	agent/internal/mistakes          finds the deletions in the log that belong together
