@@ -31,7 +31,7 @@ func (s *Store) Dir() string {
 	return d.root
 }
 
-// Disk returns the file system of the store, and whether etcd uses it, too.
+// Disk returns the file system of the store, and whether etcd or its kubelet uses it, too.
 func (s *Store) Disk(ctx context.Context) (model.Disk, bool, error) {
 	d, ok := s.files.(directory)
 	if !ok || s.reserve == nil {

@@ -1,7 +1,7 @@
 package model
 
-// This file has the one rule for what quorumd may write to a file system that etcd uses. Package reserve
-// applies it to real disks, and the simulator to its own.
+// This file has the one rule for what quorumd may write to a file system that etcd or a kubelet uses. Package
+// reserve applies it to real disks, and the simulator to its own.
 
 const (
 	// WALSegment is the size of a file of etcd's write-ahead log. etcd allocates each file before it needs it.
@@ -12,19 +12,26 @@ const (
 	DefaultMaxWALs = 5
 	// maxGrowth limits the part of the reserve that depends on the size of the file system.
 	maxGrowth = 1_000_000_000
+	// nearFiles is more than the files of the stored log between two snapshots, with the default intervals.
+	nearFiles = 200
 )
 
 // FullWAL returns the size that etcd's write-ahead log usually reaches. Besides the files that it keeps, etcd
 // has the next one, and one that it has not deleted yet.
 func FullWAL(maxWALs int) int64 { return int64(maxWALs+2) * WALSegment }
 
-// Disk is a file system with etcd's database, its write-ahead log, or both. All numbers are bytes.
+// Disk is a file system with etcd's database, its write-ahead log, or the files of a kubelet. The numbers are bytes.
 type Disk struct {
 	Size, Free int64
 	// Database is the size of etcd's database, or 0 if it is on another file system.
 	Database int64
 	// WALGrowth is what the write-ahead log lacks of [FullWAL], or 0 if it is on another file system.
 	WALGrowth int64
+	// Kubelet is the free space below which a kubelet evicts pods, or 0. The reserve lies above it, as its margin.
+	Kubelet int64
+	// SpareFiles is how many files can be created before the kubelet's limit for inodes, with a margin. It is
+	// unknown without such a limit.
+	SpareFiles Sign[int64]
 }
 
 // DiskUse is the purpose of a file that quorumd writes to etcd's disk.
@@ -49,23 +56,31 @@ func (d Disk) Reserve() int64 {
 // Keeps returns the free space that a file must leave.
 func (d Disk) Keeps(use DiskUse) int64 {
 	if use == EssentialFile {
-		return StartSpace
+		return d.Kubelet + StartSpace
 	}
-	return d.Reserve()
+	return d.Kubelet + d.Reserve()
 }
 
 // Needs returns the free space that is necessary to write a file of this size.
 func (d Disk) Needs(size int64, use DiskUse) int64 { return size + d.Keeps(use) }
 
 // Fits reports whether quorumd may write a file of this size.
-func (d Disk) Fits(size int64, use DiskUse) bool { return d.Free >= d.Needs(size, use) }
+func (d Disk) Fits(size int64, use DiskUse) bool {
+	return d.Free >= d.Needs(size, use) && d.FitsFiles(1)
+}
+
+// FitsFiles reports whether quorumd may create this many files.
+func (d Disk) FitsFiles(n int64) bool { return !d.SpareFiles.Known || d.SpareFiles.Value >= n }
 
 // FitsBackup reports whether the next snapshot fits. Its size after a compression is not known before.
 func (d Disk) FitsBackup() bool { return d.Fits(d.Database, ExtraFile) }
 
 // Near reports whether the disk is near the reserve, so that the agent deletes old backups. The next
 // snapshot then still fits after etcd has allocated another file, so the uploads need not stop.
-func (d Disk) Near() bool { return !d.Fits(d.Database+WALSegment, ExtraFile) }
+func (d Disk) Near() bool { return d.NearInBytes() || !d.FitsFiles(nearFiles) }
+
+// NearInBytes is like Near, but ignores the inodes.
+func (d Disk) NearInBytes() bool { return d.Free < d.Needs(d.Database+WALSegment, ExtraFile) }
 
 // ReplacesLog reports whether a new snapshot is the way to make room, because it makes this many bytes of the
 // stored log needless. A minimum gain keeps a cluster with few writes from making snapshots all the time.

@@ -1,5 +1,5 @@
-// Package reserve keeps quorumd's own files from taking the disk space that etcd needs. It measures the
-// file systems that etcd uses, and applies the rule of [model.Disk] to them.
+// Package reserve keeps quorumd's own files from taking the disk space that etcd or a kubelet needs. It
+// measures the file systems that they use, and applies the rule of [model.Disk] to them.
 //
 // Each writer of a large file uses a [Guard]: Check if it knows the size, Limit if it writes a stream, and
 // Watch if a child process writes. Files of a few kilobytes need none. They have the saved state and the
@@ -21,12 +21,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/quorumd/quorumd/agent/internal/kubelet"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/sleep"
 )
 
-// Guard limits the writes to the file systems of one etcd. It does not limit those to any other file system.
-// The zero value limits nothing.
+// Guard limits the writes to the file systems of one etcd and its kubelet. It does not limit those to any other
+// file system. The zero value limits nothing.
 type Guard struct {
 	// Data is etcd's data directory. WAL is the directory of its log, or empty for the default.
 	Data, WAL string
@@ -34,6 +35,8 @@ type Guard struct {
 	MaxWALs string
 	// Use is the purpose of the files.
 	Use model.DiskUse
+	// Kubelet runs etcd, or is nil.
+	Kubelet *kubelet.Kubelet
 }
 
 // For returns the guard for files with another purpose.
@@ -58,12 +61,12 @@ func (g Guard) fullWAL() int64 {
 	return model.FullWAL(int(n))
 }
 
-// DiskOf returns the file system of a directory, and whether etcd uses it. The directory need not exist.
+// DiskOf returns the file system of a directory, and whether etcd or the kubelet uses it. The directory need not exist.
 func (g Guard) DiskOf(dir string) (d model.Disk, shared bool, err error) {
 	if g.Data == "" {
 		return d, false, nil
 	}
-	if _, err := os.Stat(g.Data); errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(g.Data); errors.Is(err, fs.ErrNotExist) && g.Kubelet == nil {
 		return d, false, nil // this machine runs no etcd
 	}
 	own, err := fileSystemOf(dir)
@@ -71,6 +74,8 @@ func (g Guard) DiskOf(dir string) (d model.Disk, shared bool, err error) {
 		return d, false, fmt.Errorf("check the free space of %s: %w", dir, err)
 	}
 	d = model.Disk{Size: own.size, Free: own.free}
+	d.Kubelet, d.SpareFiles = g.kubeletsRoom(own)
+	shared = d.Kubelet > 0 || d.SpareFiles.Known
 	if own.has(g.Data) {
 		shared, d.Database = true, sizeOf(filepath.Join(g.Data, "member", "snap", "db"))
 	}
@@ -85,16 +90,20 @@ func (g Guard) DiskOf(dir string) (d model.Disk, shared bool, err error) {
 	return d, shared, nil
 }
 
-// Near reports whether one of etcd's file systems is near its reserve.
-func (g Guard) Near() bool { return g.anyDisk(model.Disk.Near) }
+// Near reports whether one of the file systems of etcd or the kubelet is near its reserve.
+func (g Guard) Near() bool { return g.anyDisk(model.Disk.Near, g.kubeletsLimits()...) }
 
 // Below reports whether one of etcd's file systems has less free space than its reserve.
 func (g Guard) Below() bool {
 	return g.anyDisk(func(d model.Disk) bool { return d.Free < d.Reserve() })
 }
 
-func (g Guard) anyDisk(is func(model.Disk) bool) bool {
-	for _, dir := range []string{g.Data, g.walDir()} {
+func (g Guard) anyDisk(is func(model.Disk) bool, others ...kubelet.Limits) bool {
+	dirs := []string{g.Data, g.walDir()}
+	for _, l := range others {
+		dirs = append(dirs, l.Dir)
+	}
+	for _, dir := range dirs {
 		if d, shared, _ := g.DiskOf(dir); shared && is(d) {
 			return true
 		}
@@ -107,9 +116,14 @@ type Error struct {
 	Dir string
 	// Keeps is the free space in bytes that must stay.
 	Keeps int64
+	// kubelet describes the kubelet's limit, or is empty if the file system has none.
+	kubelet string
 }
 
 func (e Error) Error() string {
+	if e.kubelet != "" {
+		return fmt.Sprintf("a file in %s would come too close to %s; delete other files, enlarge the disk, or use another one", e.Dir, e.kubelet)
+	}
 	return fmt.Sprintf("%s is on etcd's disk, and the file would take some of the %s that must stay free for etcd; free some space, enlarge the disk, or use another one",
 		e.Dir, model.Megabytes(e.Keeps))
 }
@@ -118,7 +132,7 @@ func (e Error) Error() string {
 func (g Guard) Check(dir string, size int64) error {
 	d, shared, err := g.DiskOf(dir)
 	if shared && !d.Fits(size, g.Use) {
-		return Error{dir, d.Keeps(g.Use)}
+		return Error{dir, d.Keeps(g.Use), g.describeLimit(d)}
 	}
 	return err
 }
@@ -186,6 +200,8 @@ type fileSystem struct {
 	device     uint64
 	btrfs      bool
 	size, free int64
+	// inodes is 0 if the file system has no fixed number.
+	inodes, freeInodes int64
 }
 
 // fileSystemOf takes the closest parent of a directory that does not exist, because it will be created there.
@@ -200,7 +216,8 @@ func fileSystemOf(dir string) (fileSystem, error) {
 	if err == nil {
 		err = syscall.Statfs(dir, &s)
 	}
-	return fileSystem{uint64(file.Dev), uint32(s.Type) == unix.BTRFS_SUPER_MAGIC, int64(s.Blocks) * int64(s.Bsize), int64(s.Bavail) * int64(s.Bsize)}, err
+	return fileSystem{uint64(file.Dev), uint32(s.Type) == unix.BTRFS_SUPER_MAGIC, int64(s.Blocks) * int64(s.Bsize), int64(s.Bavail) * int64(s.Bsize),
+		int64(s.Files), int64(s.Ffree)}, err
 }
 
 // has reports whether a directory takes its space from this file system. Each subvolume of btrfs has a device

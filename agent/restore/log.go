@@ -11,6 +11,7 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/durable"
+	"github.com/quorumd/quorumd/agent/internal/kubelet"
 	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
@@ -47,7 +48,11 @@ func Replayer(cfg config.Config, store *backup.Store, report func(step string)) 
 
 // guardOf returns the guard for the files of a command that runs next to this machine's etcd.
 func guardOf(cfg config.Config) reserve.Guard {
-	return reserve.Guard{Data: cfg.Etcd.DataDir, MaxWALs: cfg.Etcd.Environment["ETCD_MAX_WALS"]}
+	guard := reserve.Guard{Data: cfg.Etcd.DataDir, MaxWALs: cfg.Etcd.Environment["ETCD_MAX_WALS"]}
+	if cfg.Etcd.HasOwner() {
+		guard.Kubelet = kubelet.Find("/")
+	}
+	return guard
 }
 
 // ClusterOfLog returns the cluster whose log a command reads: the named one, or else the newest one with

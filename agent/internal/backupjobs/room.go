@@ -14,8 +14,8 @@ import (
 // roomTimeout limits the deletions of one call of MakeRoom. The next call continues.
 const roomTimeout = time.Minute
 
-// RoomKeeper gives etcd the space back that a store on its disk has taken. It runs on each node, because
-// etcd also grows next to the old backups of a node that no longer uploads.
+// RoomKeeper gives etcd and the kubelet the space back that a store on their disk has taken. It runs on each node,
+// because etcd also grows next to the old backups of a node that no longer uploads.
 type RoomKeeper struct {
 	*Backups
 	// CutsLog reports whether backup.log is on. Otherwise a stored log stays.
@@ -64,6 +64,9 @@ func (k *RoomKeeper) due(disk model.Disk) bool {
 // free takes one step after the other until the disk is no longer near the reserve. A snapshot replaces the
 // newest log before the backups are thinned out, so that a burst of writes does not cost the backups of weeks.
 func (k *RoomKeeper) free(ctx context.Context) error {
+	if k.hasReached(ctx, notNear)() {
+		return nil
+	}
 	err := k.delete(ctx, "incomplete files", notNear, func(ctx context.Context, _ func() bool) (int, error) {
 		return k.Store.DeleteAbandoned(ctx, time.Now())
 	})
@@ -74,18 +77,26 @@ func (k *RoomKeeper) free(ctx context.Context) error {
 	if k.CutsLog {
 		err = errors.Join(err, k.cutLog(ctx, cluster), k.replaceLog(ctx, cluster))
 	}
-	return errors.Join(err, k.thin(ctx, cluster, notNear))
+	return errors.Join(err, k.thin(ctx, cluster, hasBytes))
 }
 
 func notNear(d model.Disk) bool { return !d.Near() }
 
-// delete runs one kind of deletion until the disk has reached a goal.
-func (k *RoomKeeper) delete(ctx context.Context, what string, goal func(model.Disk) bool, run func(_ context.Context, enough func() bool) (int, error)) error {
-	guard := k.Dirs.Reserve(ctx)
-	enough := func() bool {
+// hasBytes is the goal for the deletion of backups, which frees too few inodes to be worth it.
+func hasBytes(d model.Disk) bool { return !d.NearInBytes() }
+
+// hasReached returns a function that reports whether the disk of the store has reached a goal.
+func (k *RoomKeeper) hasReached(ctx context.Context, goal func(model.Disk) bool) func() bool {
+	guard := k.Dirs.Reserve(ctx).ForDeletions()
+	return func() bool {
 		disk, shared, _ := guard.DiskOf(k.Store.Dir())
 		return !shared || goal(disk)
 	}
+}
+
+// delete runs one kind of deletion until the disk has reached a goal.
+func (k *RoomKeeper) delete(ctx context.Context, what string, goal func(model.Disk) bool, run func(_ context.Context, enough func() bool) (int, error)) error {
+	enough := k.hasReached(ctx, goal)
 	if enough() {
 		return nil
 	}

@@ -22,6 +22,9 @@ import (
 // directory for a new member. A member that ran before quorumd was installed can use other
 // directories.
 type Dirs struct {
+	// Root has the files of the kubelet. It is empty except in tests.
+	Root string
+
 	unit       string
 	configured string // etcd.data_dir
 	assumed    bool   // configured is only the default

@@ -1,10 +1,13 @@
 package etcdunit
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/internal/kubelet"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/reserve"
 	"github.com/quorumd/quorumd/units/launch"
 )
@@ -32,11 +35,20 @@ func (e *Dirs) Reserve(ctx context.Context) reserve.Guard {
 	case err != nil && last != nil:
 		return last.guard
 	case err != nil:
-		return reserve.Guard{Data: e.configured}
+		return reserve.Guard{Data: e.configured, Kubelet: e.kubelet()}
 	}
 	guard := e.GuardFor(ctx, dirs)
+	guard.Kubelet = e.kubelet()
 	e.reserve.Store(&knownReserve{guard, time.Now()})
 	return guard
+}
+
+// kubelet returns nil unless etcd has an owner, and the machine has a kubelet.
+func (e *Dirs) kubelet() *kubelet.Kubelet {
+	if e.unit != model.NoUnit {
+		return nil
+	}
+	return kubelet.Find(cmp.Or(e.Root, "/"))
 }
 
 // GuardFor returns the guard for these directories, with the current settings of etcd's unit.
