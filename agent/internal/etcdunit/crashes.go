@@ -73,20 +73,29 @@ func (c *unitCrashes) noStartSucceeded(s units.UnitState) bool {
 // observeProcess is like observe, for an etcd without a unit. run identifies its process, and is empty if there
 // is none. slot identifies the slot of the lock that an operator holds on this node, and is empty if there is none.
 // Each slot explains the end of only one process, so that it does not hide an upgrade that keeps crashing.
+//
+// A crash counts as soon as the process is gone, because the owner can wait for minutes before the next start.
 func (c *unitCrashes) observeProcess(boot, run, slot string, now time.Time) int {
 	s := units.UnitState{InvocationID: boot + "/" + run, ActiveState: units.ActiveStateActive}
 	c.mu.Lock()
-	ended := strings.HasPrefix(c.Run, boot+"/") && c.Run != s.InvocationID
+	sameBoot := strings.HasPrefix(c.Run, boot+"/")
+	if c.Failed && !sameBoot { // that end was probably a part of the shutdown
+		c.Count, c.Failed = max(0, c.Count-1), false
+	}
+	ended := sameBoot && c.Run != s.InvocationID && !c.Failed
 	if ended && slot != "" && slot != c.usedSlot {
 		c.stopped, c.usedSlot = true, slot
 	}
-	if ended && !c.stopped {
+	switch crashed := ended && !c.stopped; {
+	case run == "" && crashed:
+		s = units.UnitState{InvocationID: c.Run, SubState: units.SubStateAutoRestart}
+	case run == "":
+		s = units.UnitState{}
+	case crashed:
 		s.NRestarts = c.Restarts + 1
 	}
+	c.exits.Down = run == ""
 	c.mu.Unlock()
-	if run == "" {
-		s = units.UnitState{}
-	}
 	return c.observe(s, now)
 }
 

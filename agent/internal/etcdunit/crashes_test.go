@@ -88,14 +88,16 @@ func TestNoCrashesBeforeFirstRun(t *testing.T) {
 // and possibly an operator's slot of the lock.
 func TestProcessCrashes(t *testing.T) {
 	for events, want := range map[string]string{
-		"x:a x:a x: x:b x:b x:c x:d":  "0001123",
+		"x:a x:a x: x:b x:b x:c x:d":  "0011123",
 		"x:a x:b y: y:a y:b":          "01112",
+		"x:a x: x: x:b x: x:c x: x:":  "01112233",
+		"x:a x: y: y:a":               "0100",
 		"x:a x:b x:b x:b x:b x:b x:b": "0111110",
 		// Planned restarts, with and without an observation while etcd is stopped.
 		"x:a x::1 x:b:1 x:c:2 x:d:3 x:e": "000001",
 		"x:a x::1 x: x:b x:c":            "00001",
 		// etcd keeps crashing after a planned restart.
-		"x:a x:b:1 x::1 x:c:1 x:d:1 x:e:1": "000123",
+		"x:a x:b:1 x::1 x:c:1 x:d:1 x:e:1": "001123",
 		// A slot explains no earlier crash, and waits for its restart.
 		"x:a x:b x:b:1 x:b:1 x:c:1": "01111",
 	} {

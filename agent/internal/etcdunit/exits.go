@@ -14,6 +14,8 @@ type Exits struct {
 	At    time.Time
 	// Missed reports whether systemd had already started etcd again, so that State is about a later run.
 	Missed bool
+	// Down reports whether an etcd with an owner had no process at the last observation.
+	Down bool
 }
 
 // add adds the end of a run.

@@ -45,8 +45,8 @@ func (p *Process) Watch(ctx context.Context, report func(model.Unit, error)) err
 	}
 }
 
-// State describes etcd's process like a unit. Each new process of one boot counts as a crash, because the agent
-// cannot see why the owner has restarted etcd. The exception is a restart while an operator holds the lock.
+// State describes etcd's process like a unit. Each end of a process counts as a crash, because the agent
+// cannot see whether the owner has planned it. The exception is a restart while an operator holds the lock.
 func (p *Process) State(context.Context) (model.Unit, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

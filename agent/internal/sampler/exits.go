@@ -27,9 +27,14 @@ type exitReader struct {
 	readFor     time.Time // of the newest exit whose journal was requested
 	explained   model.Exit
 	kills       memoryKills
+	pod         podExits // replaces the other fields if etcd has an owner
 }
 
 func (r *exitReader) add(ctx context.Context, s *vitals.Sample, unit string, e etcdunit.Exits) {
+	if unit == model.NoUnit {
+		r.pod.add(s, e)
+		return
+	}
 	s.Crashes, s.FailedStarts, s.LastExit = e.Crashes, e.FailedStarts, exitBySystemd(e)
 	if s.LastExit.Cause == model.ExitUnknown {
 		s.LastExit = r.withJournal(ctx, unit, e, s.LastExit)
