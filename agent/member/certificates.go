@@ -101,6 +101,9 @@ type presentedFile struct {
 // files with the additional checks. issued says whether the agents issue the certificates.
 func (c CertSets) CheckMember(files agent.CertificateFiles, issued bool, u *etcdunit.Unit) agent.CertificateFiles {
 	c.LearnNames(u, u.Address)
+	if u.Config.HasOwner() {
+		files = withOwnersCertificates(files, u)
+	}
 	m := memberCertificates{CertificateFiles: files, sets: c, unit: u}
 	if !issued && !u.Self.OwnSettings { // [etcdunit.Unit.JoinObstacles] checks the unit's own files
 		cert, key := u.Config.ServerPair()

@@ -59,7 +59,7 @@ func ResumeLaunch(group string) string {
 }
 
 func RemoveMemberCommand(id MemberID) string {
-	return shell.Command("etcdctl member remove", id.String())
+	return CmdRemoveMember.With(id.String()).String()
 }
 
 // CancelDowngradeCommand ends an enabled downgrade of etcd.

@@ -152,6 +152,8 @@ type MaintainState struct {
 	TerminatingSince map[InstanceID]time.Time
 	// ReplacedSince is since when each voter has failed while the group replaces its instance.
 	ReplacedSince map[MemberID]time.Time
+	// LearnerSince is when the member list first had each learner. It is only tracked if etcd has an owner.
+	LearnerSince map[MemberID]time.Time
 	// VoterDownSince is when each voter stopped serving. It is only tracked for the clients' DNS name.
 	VoterDownSince map[MemberID]time.Time
 	// Release is the release of the operating system that all voters run, and since when all of them

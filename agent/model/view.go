@@ -191,6 +191,11 @@ type Certificate struct {
 	// Both describe what is left to do.
 	Issues          bool
 	OldCA, StoredCA string
+	// OwnersCA reports whether this is a CA file of an etcd with an owner, and NotLoaded whether it has a CA that
+	// is newer than etcd's process.
+	OwnersCA, NotLoaded bool
+	// OfAPIServer reports whether Kubernetes' API server uses the certificate for etcd. etcd and the agent do not need it.
+	OfAPIServer bool
 }
 
 // NotIssued reports whether the agent has failed to create a file that etcd does not use yet.

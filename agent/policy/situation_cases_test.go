@@ -277,6 +277,11 @@ var situationCases = map[string]struct {
 	"LeaderUnknown":   {"^unknown.*prevent the check for a leader", "explain LeaderUnknown", func(s *scene) { s.stuck(know.Inconclusive, know.NoReport, know.NoReport) }},
 	"Electing":        {"^down", "^Wait, because etcd elects a leader", func(s *scene) { s.stuck(know.Leaderless, know.Starting, know.Starting) }},
 	"NoLeader":        {"^down.*3 of 3 voters know no leader", "^Wait, because the agents restart etcd", func(s *scene) { s.stuck(know.Leaderless, know.Leaderless, know.Leaderless) }},
+	"OwnerStartsEtcd": {"^down.*etcd does not run on i-2 and i-3$", "^Wait until etcd's owner starts etcd on i-2", func(s *scene) {
+		s.stuck(know.Leaderless, know.Starting, know.Starting)
+		s.cfg.Platform = model.StaticWithOwner()
+		s.view.UseMembersAsList()
+	}},
 	"NeverHadLeader": {"^down", "^This node has never seen a leader", func(s *scene) {
 		s.twoTerminated()
 		s.neverReadList()

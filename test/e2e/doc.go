@@ -65,6 +65,8 @@
 //	               a snapshot
 //	TestRestoreAfterShrink
 //	               quorumd restore on a node that has missed a removal, and reaches no voter
+//	TestLearnerOfFailedJoin
+//	               a learner that kubeadm has left behind, and the advice that removes it
 //	TestLostState  a state_dir that is deleted while the agent runs
 //	TestRestoreWithoutAgent
 //	               quorumd restore on machines outside AWS, with a unit like Debian's

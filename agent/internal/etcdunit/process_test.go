@@ -41,3 +41,28 @@ func TestProcessUnderLock(t *testing.T) {
 		}
 	}
 }
+
+// TestProcessEnds checks that an exit counts before the owner has started etcd again, and only once.
+func TestProcessEnds(t *testing.T) {
+	began := time.Now()
+	m := etcdproc.Start(t, []string{"m"}, etcdproc.Options{}).Members()[0]
+	p := &Process{Unit: &Unit{Self: model.Self{Instance: "a", Boot: "x"}, Config: config.Etcd{DataDir: m.Dir}}}
+	want := func(crashes int, down bool) {
+		t.Helper()
+		u, err := p.State(t.Context())
+		if e := p.Unit.Exits(); err != nil || u.Crashes != crashes || e.Crashes != crashes || e.Down != down {
+			t.Errorf("got %+v, %+v and the error %v; want %d crashes (down: %t)", u, e, err, crashes, down)
+		}
+		start := p.Unit.ProcessStart()
+		if isRecent := start.After(began.Add(-2*time.Second)) && start.Before(time.Now()); isRecent == down {
+			t.Errorf("got the start %s in a test that began at %s (down: %t)", start, began, down)
+		}
+	}
+	want(0, false)
+	m.Kill()
+	want(1, true)
+	want(1, true)
+	m.StartExisting(m)
+	m.WaitServing()
+	want(1, false)
+}

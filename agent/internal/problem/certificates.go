@@ -41,13 +41,21 @@ var (
 				onStatic("", "Run `quorumd status`, which shows the error. Check that the file in `certificates.ca` is the same as on the other nodes, and that the clock of the machine is right.")
 	NotIssued = CertificateRenewal.or("{file} cannot be issued: {error}", none)
 
-	CertificateExpiring = warning("CertificateExpiring", Outage, badCertificate, "{file} {text}", decide("Replace it, and the agent reads it again", "")).
-				explained("A certificate of this node, or one that its etcd presents, expires within a week, or has expired. After it has expired, connections fail. The agents do not remove members or restart etcd because of that.", "Replace the certificate file and its key. The agent and etcd read them at the next connection, without a restart.").
+	CertificateExpiring = warning("CertificateExpiring", Outage, badCertificate, "{file} {text}", decide("Replace it, and the agent reads it again", "").withOwner(ownerRenews)).
+				explained("A certificate of this node, or one that its etcd presents, expires within a week, or has expired. If etcd has an owner, the warning begins four weeks before, and also covers the certificate with which Kubernetes' API server connects to etcd. After it has expired, connections fail. The agents do not remove members or restart etcd because of that.", "Replace the certificate file and its key. The agent and etcd read them at the next connection, without a restart.").
 				withOwner("With kubeadm, run `kubeadm certs renew all`, and restart the static pods (docs/kubernetes.md, Restart etcd, or renew its certificates). Otherwise replace the certificate file and its key.")
 	PresentedExpiring = CertificateExpiring.or(presented+" {text}", decide(replacePresented, ""))
-	CAExpiring        = warning("CAExpiring", 0, badCertificate, "the CA in {file} {text}, and all certificates end with it", decide("For the steps, run", "quorumd ca --help")).
-				explained("The CA with which the agents issue the certificates expires within a year, or has expired. All certificates end with it, and then no new connection works.", "Replace the CA. `quorumd ca --help` lists the steps. If it has already expired, restart each etcd with `systemctl` after `quorumd ca replace`, and give each application a new certificate and the new CA.")
+	APIServerExpiring = CertificateExpiring.or("the API server's certificate for etcd, {file}, {text}", ownerRenews)
+	ownerRenews       = stepsIn("Let etcd's owner renew it", "CertificateExpiring")
+
+	CAExpiring = warning("CAExpiring", 0, badCertificate, "the CA in {file} {text}, and all certificates end with it",
+		decide("For the steps, run", "quorumd ca --help").withOwner(stepsIn("Renew the CA yourself, because kubeadm does not", "CAExpiring"))).
+		explained("The CA with which the agents or etcd's owner issue the certificates expires within a year, or has expired. All certificates end with it, and then no new connection works.", "Replace the CA. `quorumd ca --help` lists the steps. If it has already expired, restart each etcd with `systemctl` after `quorumd ca replace`, and give each application a new certificate and the new CA.").
+		withOwner("`kubeadm certs renew all` renews no CA. Sign a new certificate for the CA's key, and copy it to each node. Then restart etcd and the API server on one node after the other (docs/runbook.md, Renew kubeadm's CA for etcd).")
 	CAHasExpired = CertificateExpiring.or(CAExpiring.Cause, CAExpiring.Step)
+	CANotLoaded  = warning("CANotLoaded", 0, kubeadmsCA, "etcd on {this node} has not read the new CA in {file}",
+		decide("Let etcd's owner restart etcd and the API server on {this node}, with the steps in", ownersSteps)).
+		explained("etcd has an owner, and its CA file has a certificate that was issued after etcd's start. etcd and Kubernetes' API server read that file only at their start, so their connections still end with the old CA.", "Restart etcd and the API server on one node after the other (docs/kubernetes.md, Restart etcd, or renew its certificates).")
 
 	OldCAAccepted = warning("OldCAAccepted", 0, badCertificate, "{text}", none).
 			explained("`quorumd ca replace` has begun to replace the CA, and certificates of the old CA still have access. The warning ends when new connections show that no member accepts them. That must happen before the old CA expires.", "Run `quorumd ca status`, which names the members and applications that still use the old CA. Give each of these applications a new certificate, and restart it. Then run `quorumd ca finish`.")

@@ -39,7 +39,7 @@ var (
 
 	DataUnreadable  = NodeCannotUseData.because("DataDirUnavailable", "the agent cannot read etcd's data on {this node}[ ({error})]", decide("Correct this error. "+readAgentLog, agentLog))
 	DataDamaged     = DataUnreadable.or(DataUnreadable.Cause, decide("Correct this error. If etcd's files are damaged, archive them and join again. Run on {this node}", rejoin))
-	LastDataDamaged = DataUnreadable.or(DataUnreadable.Cause, decide("Correct this error. "+giveUpOwnFiles, ""))
+	LastDataDamaged = DataUnreadable.or(DataUnreadable.Cause, decide("Correct this error. "+giveUpOwnFiles, "").withOwner(ownerRestores))
 	StartFails      = UnitKeepsFailing.because("StartingEtcd", "the agent cannot start etcd on {this node}[ ({error})]", decide("Correct this error, and the agent starts etcd. "+readAgentLog, agentLog))
 
 	giveUpOwnFiles = giveUpFiles("{this node}", "{file}")

@@ -143,6 +143,8 @@ const (
 	stateUnknown   = "the-state-is-unknown"
 	nothingReboots = "nothing-reboots"
 	changeFailed   = "a-change-has-failed"
+	nextToKubeadm  = "next-to-kubeadm"
+	kubeadmsCA     = "renew-kubeadms-ca-for-etcd"
 )
 
 // sectionsWithUnit have steps that restart etcd or replace a member, which only etcd's owner can do.
@@ -152,7 +154,9 @@ var sectionsWithUnit = []string{noLeader, majorityLost, allLost, memberDown, noS
 func (p Problem) RunbookOn(on Platform) string {
 	switch {
 	case on == Owner && slices.Contains(sectionsWithUnit, p.Runbook):
-		return "next-to-kubeadm"
+		return nextToKubeadm
+	case on == Owner && p.Name == CAExpiring.Name:
+		return kubeadmsCA
 	case on != AWS && p.Runbook == majorityLost:
 		return majorityLost + "-on-static"
 	}

@@ -51,7 +51,7 @@ var (
 
 	FilesDamaged = situation("FilesDamaged", "EtcdFailing", noStart, "etcd on {node} fails, because its files are damaged",
 		decide("Check the disk of {node}. Then archive the damaged files, and join again. Run on {node}", rejoin))
-	DamagedWithoutQuorum = FilesDamaged.or(FilesDamaged.Cause, stepsIn("Without a quorum, {node} cannot join again. "+giveUpFiles("{node}", UnknownFiles), "EtcdFailing"))
+	DamagedWithoutQuorum = FilesDamaged.or(FilesDamaged.Cause, stepsIn("Without a quorum, {node} cannot join again. "+giveUpFiles("{node}", UnknownFiles), "EtcdFailing").withOwner(ownerRestores))
 
 	EtcdCannotStart = situation("EtcdCannotStart", "EtcdFailing", noStart, "etcd on {node} cannot start: {text}", none)
 )
@@ -75,11 +75,11 @@ var Exits = map[string]struct {
 	"io-error":            {"an I/O error", nil},
 	"damaged-files":       {"its files are damaged", nil},
 	"permission-denied":   {"permission denied for one of its files", toStart("Give etcd's user its data directory and its certificates on {node}")},
-	"too-many-open-files": {"too many open files", toStart("Raise LimitNOFILE= of etcd's unit on {node}")},
+	"too-many-open-files": {"too many open files", toStart("Raise LimitNOFILE= of etcd's unit on {node}").ownerMust("Raise LimitNOFILE= of the container runtime on {node}")},
 	"port-taken":          {"another program uses one of its ports", toStart("Stop the other program on {node}, which 'ss -ltnp' shows")},
 	"address-missing":     {"the machine lacks an address on which it must listen", toStart("Give {node} its address again, or correct etcd's URLs")},
 	"certificate":         {"it cannot use a certificate or its key", toStart("Correct etcd's certificate files on {node}")},
-	"invalid-setting":     {"a setting is invalid", toStart("Correct the setting on {node}, in quorumd.yaml or in etcd's unit")},
+	"invalid-setting":     {"a setting is invalid", toStart("Correct the setting on {node}, in quorumd.yaml or in etcd's unit").ownerMust("Correct the setting on {node}, with kubeadm in etcd.yaml")},
 	"program-missing":     {"its program is missing, or cannot run", toStart("Install etcd on {node} again")},
 }
 

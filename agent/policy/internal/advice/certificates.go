@@ -34,7 +34,10 @@ func (a *Adviser) certificateFault(s model.Summary) model.Fault {
 	rejected := RejectedCertificate(p)
 	blind := s.State == model.ClusterUnknown || s.Healthy == 0 && s.Reason == model.VotersUnhealthy
 	otherCA := slices.IndexFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return c.OtherCA })
-	expiredCA := slices.IndexFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return c.Issues && c.Problem == "" && isUnusable(p, c) })
+	expiredCA := slices.IndexFunc(p.View.Certificates.Value, func(c model.Certificate) bool {
+		isCA := c.Issues || c.OwnersCA
+		return isCA && c.Problem == "" && isUnusable(p, c)
+	})
 	switch {
 	case expiredCA >= 0: // open connections can hide it, but no new one works
 		return fault(p, model.BlocksMember, problem.CAExpired, say.Time(p.View.Certificates.Value[expiredCA].NotAfter))
@@ -93,9 +96,10 @@ func rejectedFault(p *know.Pass, c model.Certificate) model.Fault {
 	return fault(p, model.BlocksMember, problem.Rejected, say.Detail(c.Rejected))
 }
 
-// isUnusable reports whether a file has expired, or has never had valid content.
+// isUnusable reports whether a file of etcd or the agent has expired, or has never had valid content.
 func isUnusable(p *know.Pass, c model.Certificate) bool {
-	return c.Rejected == "" && !c.NotIssued() && c.NotAfter.Before(p.Now)
+	isOwn := c.Rejected == "" && !c.OfAPIServer
+	return isOwn && !c.NotIssued() && c.NotAfter.Before(p.Now)
 }
 
 func unusableFile(p *know.Pass, c model.Certificate) model.Fault {

@@ -37,20 +37,20 @@ type UnstableVoter struct {
 func UnstableVoters(p *know.Pass) (out []UnstableVoter) {
 	for _, v := range Voters(p) {
 		if m, listed := p.List.Find(v.Member); listed && disrupt.IsUnstable(p, m) {
-			out = append(out, UnstableVoter{v, problem.VoterKeepsCrashing.Cause.With(say.Node(v.Name()), say.Count(disrupt.Crashes(p, m)), ExitText(lastExit(p, v)))})
+			out = append(out, UnstableVoter{v, problem.VoterKeepsCrashing.Cause.With(say.Node(v.Name()), say.Count(disrupt.Crashes(p, m)), ExitText(ExitsOf(p, v).Last))})
 		}
 	}
 	return out
 }
 
-// lastExit returns why a voter's etcd has last ended, or zero if its agent does not report that.
-func lastExit(p *know.Pass, v know.MemberReport) (exit model.Exit) {
+// ExitsOf returns how often and why a voter's etcd has ended, or zero if its agent does not report that.
+func ExitsOf(p *know.Pass, v know.MemberReport) (exits model.Exits) {
 	if r := p.View.Peers[v.Instance].Value.Vitals; v.Member == p.Own {
-		exit = p.View.Vitals.Value.Exits.Last
+		exits = p.View.Vitals.Value.Exits
 	} else if r != nil {
-		exit = r.Exits.Last
+		exits = r.Exits
 	}
-	return exit
+	return exits
 }
 
 // UnstableWarning warns about voters that keep crashing. It has the same name during a crash and between two

@@ -2,6 +2,7 @@ package maintain
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -18,6 +19,22 @@ func handleLearner(p *know.Pass) (model.Verdict, bool) {
 		}
 	}
 	return model.Verdict{}, false
+}
+
+// trackOwnersLearners records since when each learner has waited for etcd's owner to promote it.
+func trackOwnersLearners(p *know.Pass) {
+	if !p.Config.Platform.HasOwner || !p.HasList {
+		return
+	}
+	next := map[model.MemberID]time.Time{}
+	for _, m := range p.List.Members {
+		if m.Learner {
+			next[m.ID] = know.TrackSince(p.State.LearnerSince[m.ID], p.Now, true)
+		}
+	}
+	if !maps.Equal(next, p.State.LearnerSince) {
+		p.State.LearnerSince = next
+	}
 }
 
 // promoteOrRemove promotes the learner m when it has caught up, and removes it if it makes no

@@ -6,6 +6,7 @@ import "github.com/quorumd/quorumd/agent/policy/internal/know"
 func Track(p *know.Pass) {
 	trackTerminating(p)
 	trackReplaced(p)
+	trackOwnersLearners(p)
 	trackNotServing(p)
 	trackRelease(p)
 	trackBackups(p)

@@ -26,5 +26,9 @@ func backupRoomWarning(p *know.Pass, w *warn.List) {
 		return
 	}
 	slices.SortFunc(full, func(a, b say.Text) int { return strings.Compare(a.String(), b.String()) })
-	w.Add(problem.NoBackupRoom, say.JoinBy(" and ", full...))
+	found := problem.NoBackupRoom
+	if p.Config.Platform.HasOwner {
+		found = problem.NoRoomNextToKubelet
+	}
+	w.Add(found, say.JoinBy(" and ", full...))
 }

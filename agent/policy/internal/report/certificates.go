@@ -13,6 +13,10 @@ import (
 	"github.com/quorumd/quorumd/agent/shell"
 )
 
+// ownersExpireSoon replaces model.ExpiresSoon if etcd has an owner, because an operator must then plan a restart of
+// each node's control plane. It is less than 30 days, at which many programs renew a certificate on their own.
+const ownersExpireSoon = 28 * 24 * time.Hour
+
 // certificateWarnings warns about certificates that cannot be used or renewed, or that expire soon.
 func certificateWarnings(p *know.Pass, w *warn.List) {
 	if why := advice.RejectedCertificate(p).Rejected; why != "" {
@@ -29,10 +33,17 @@ func certificateWarnings(p *know.Pass, w *warn.List) {
 // certificateProblem returns the worst problem of a file with its text, or nil.
 func certificateProblem(p *know.Pass, c model.Certificate) (_ *problem.Problem, text say.Text) {
 	expiring := problem.CertificateExpiring
-	if c.Issues {
+	isCA, soon := c.Issues || c.OwnersCA, model.ExpiresSoon
+	switch {
+	case isCA:
 		expiring = problem.CAHasExpired
-	} else if c.Setting != "" {
+	case c.Setting != "":
 		expiring = problem.PresentedExpiring
+	case c.OfAPIServer:
+		expiring = problem.APIServerExpiring
+	}
+	if p.Config.Platform.HasOwner && c.Setting == "" {
+		soon = ownersExpireSoon
 	}
 	switch left := c.NotAfter.Sub(p.Now); {
 	case c.Rejected != "":
@@ -48,11 +59,13 @@ func certificateProblem(p *know.Pass, c model.Certificate) (_ *problem.Problem, 
 		return expiring, expiry(p, c.NotAfter)
 	case c.OldCA != "":
 		return problem.OldCAAccepted, say.Detail(c.OldCA)
-	case c.Issues && left < model.CAExpiresSoon:
+	case isCA && left < model.CAExpiresSoon:
 		return problem.CAExpiring, expiry(p, c.NotAfter)
 	case c.StoredCA != "":
 		return problem.OldCAStored, say.Detail(c.StoredCA)
-	case left < model.ExpiresSoon:
+	case c.NotLoaded:
+		return problem.CANotLoaded, text
+	case left < soon:
 		return expiring, expiry(p, c.NotAfter)
 	}
 	return nil, text

@@ -53,6 +53,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 		join.VersionWarnings(p, w)
 		alarmWarnings(p, w)
 		quotaWarning(p, w)
+		learnerWarning(p, w)
 	}
 	advice.LinkWarnings(p, w)
 	advice.UnstableWarning(p, w)

@@ -124,6 +124,7 @@ var situations = []Situation{
 	{problem.LossHidden, both(noneServes, lossIsHidden), hiddenLossCause, recoverIfDown},
 	{problem.NoVoterResponds, downFor(model.NotVoter, model.HasLeader, model.EtcdUnresponsive, model.LeaderStalled), noResponseCause, awaitNextCheck},
 	{problem.LeaderUnknown, downFor(model.LeaderUnknown), unknownLeaderCause, explainDiagnosis},
+	{problem.OwnerStartsEtcd, both(downFor(model.Electing), tooFewRun), notRunningCause, awaitOwner},
 	{problem.Electing, downFor(model.Electing), diagnosedCause, awaitElection},
 	{problem.AgentsRestart, downFor(model.NoLeader), diagnosedCause, awaitRestarts},
 	{problem.NeverHadLeader, both(downFor(model.QuorumLost), neverHadLeader), diagnosedCause, startAgain},

@@ -165,6 +165,8 @@ func (a *adviser) explainEtcd(v know.MemberReport) (*problem.Problem, model.Next
 		return problem.VoterHangs, a.awaitVoterState(v, problem.VotersUnhealthy, advice.AMoment, problem.RestartDuringAlarm)
 	case hangs:
 		return problem.VoterHangs, a.awaitVoterState(v, problem.VoterHangs, advice.ARestart, problem.RestartHungEtcd)
+	case v.State == know.Starting && ownerMustReplace(a, v):
+		return problem.VoterWithoutData, a.about(v, problem.VoterWithoutData.Step)
 	case v.State == know.Starting:
 		return problem.VoterStarts, a.awaitVoterState(v, problem.VoterStarts, advice.ARestart, problem.FindStartError)
 	case v.State == know.Leaderless:

@@ -33,7 +33,7 @@ func (a *adviser) withWarnings(m match, warnings []model.Warning) (match, Situat
 	if m.step.Kind == model.StepNothing && len(warnings) > 0 {
 		first := warnings[0]
 		m.reason, m.text, m.step = model.Reason(first.Name), causes(first.Name), a.stepFor(first)
-		row = Situation{Problem: &problem.Problem{Name: problem.OnlyWarning, Runbook: cmp.Or(problem.Warning(first.Name).Runbook, row.Runbook)}}
+		row = Situation{Problem: &problem.Problem{Name: problem.OnlyWarning, Runbook: cmp.Or(problem.Warning(first.Name).RunbookOn(a.Config.Platform.Words), row.Runbook)}}
 	}
 	named := []string{string(m.reason)}
 	for _, w := range warnings {

@@ -33,6 +33,7 @@ type node struct {
 	works     bool
 	crashes   int // see [disrupt.Crashes]
 	newConfig bool
+	hasOwner  bool
 	links     model.Sign[model.Links]
 	// explained reports whether an earlier kind has been found on this node, or its agent knows why it does not serve.
 	explained bool
@@ -128,7 +129,7 @@ func voters(p *know.Pass) []node {
 }
 
 func nodeOf(p *know.Pass, v know.MemberReport) node {
-	n := node{id: v.Instance, name: string(v.Instance)}
+	n := node{id: v.Instance, name: string(v.Instance), hasOwner: p.Config.Platform.HasOwner}
 	n.member, _ = p.List.Find(v.Member)
 	n.member.ID = v.Member
 	h := p.View.Health[v.Member]

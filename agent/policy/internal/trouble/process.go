@@ -16,6 +16,8 @@ const (
 	refusesAfter = 20 * time.Second
 	// nextStartWithin is longer than the pause of etcd's unit after a failure.
 	nextStartWithin = 30 * time.Second
+	// ownersPause is longer than the kubelet's longest pause before the next start.
+	ownersPause = 6 * time.Minute
 )
 
 func hasExited(n *node) bool { return n.Exits.Crashes+n.Exits.FailedStarts > 0 }
@@ -26,7 +28,9 @@ func hasJustExited(n *node) bool { return hasExited(n) && n.Exits.Ago < 2*time.M
 // isStillDown reports whether etcd has not got past its last exit. The cause of an older exit has possibly been corrected.
 func isStillDown(n *node) bool {
 	awaitsStart := n.Exits.Ago < nextStartWithin || !n.etcd.Running
-	return hasJustExited(n) && !n.etcd.Active && awaitsStart
+	awaitsOwner := n.hasOwner && hasExited(n) && n.Exits.Ago < ownersPause
+	isRecent := hasJustExited(n) || awaitsOwner
+	return isRecent && !n.etcd.Active && awaitsStart
 }
 
 func endedBy(n *node, cause model.ExitCause) bool {
