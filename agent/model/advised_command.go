@@ -47,6 +47,7 @@ const (
 	CmdSetTag
 	CmdTerminate
 	CmdForgetMachine
+	CmdRemoveMember
 
 	// NumCommandKinds is not a command.
 	NumCommandKinds
@@ -80,6 +81,7 @@ var commandWords = [NumCommandKinds]string{
 	CmdSetTag:          "aws autoscaling create-or-update-tags --tags",
 	CmdTerminate:       terminateWords,
 	CmdForgetMachine:   ForgetCommand("machine"),
+	CmdRemoveMember:    "etcdctl member remove",
 }
 
 // String returns the words with which each command of this kind begins.
