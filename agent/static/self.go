@@ -25,7 +25,7 @@ func (c Config) findSelf(l list, known addressBook) (Node, error) {
 	case unresolved != nil:
 		return Node{}, fmt.Errorf("this machine does not find itself in the list: %w", unresolved)
 	case c.Self == "":
-		return Node{}, fmt.Errorf("the list lacks this node, because %s (%s): give it its old address if that has changed, or add it to the list on all nodes; %s", ownAddress(l, known), l, behindNAT)
+		return Node{}, fmt.Errorf("the list lacks this node, %s (%s): restore an address that has changed, or add this node to the list on all nodes; %s", ownAddress(l, known), l, behindNAT)
 	case len(named) == 0:
 		return Node{}, fmt.Errorf("the list (%s) lacks this node, %s: correct the list or platform.self", l, c.Self)
 	}
@@ -41,11 +41,11 @@ func ownAddress(l list, known addressBook) string {
 	for _, e := range l {
 		for _, other := range known.of(e.Host) {
 			if own, err := sourceFor(nil, other); err == nil {
-				return "this machine has the address " + own.String() + ", and none of the list's"
+				return "whose address is " + own.String()
 			}
 		}
 	}
-	return "this machine has none of its addresses"
+	return "because this machine has none of its addresses"
 }
 
 const behindNAT = "behind NAT, add local=IP to its entry"

@@ -152,7 +152,7 @@ func TestWrongDNS(t *testing.T) {
 func TestChangedAddressIsNamed(t *testing.T) {
 	cfg := onA(t)
 	cfg.Nodes, cfg.isLocal = []string{"a=127.0.0.2"}, func(netip.Addr) bool { return false }
-	if _, err := Open(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "this machine has the address 127.0.0.1, and none") {
+	if _, err := Open(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "whose address is 127.0.0.1 (") {
 		t.Errorf("got the error %v, want this machine's address", err)
 	}
 }
