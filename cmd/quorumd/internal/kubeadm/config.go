@@ -89,7 +89,7 @@ func (w *writer) write(manifest string) {
 // nodeName returns the member's name, which kubeadm takes from the node. A name like that of an EC2
 // instance gets a prefix, because the platform static refuses it.
 func (w *writer) nodeName() string {
-	name := w.required("name")
+	name := w.known("name", w.required("name"))
 	if model.InstanceID(name).Valid() {
 		return "node-" + name
 	}
@@ -104,12 +104,19 @@ func (w *writer) required(option string) string {
 	return value
 }
 
+func (w *writer) known(option, value string) string {
+	if isUnknown(value) {
+		w.fail("etcd's option --%s has %.200s, which %s", option, value, needsVariable)
+	}
+	return value
+}
+
 // url returns the first URL of an option.
 func (w *writer) url(option string) *url.URL {
 	first, _, _ := strings.Cut(w.required(option), ",")
-	u, err := url.Parse(strings.TrimSpace(first))
+	u, err := url.Parse(strings.TrimSpace(w.known(option, first)))
 	if err != nil || u.Hostname() == "" || u.Port() == "" {
-		w.fail("etcd's option --%s has %q, but must have a URL with a host and a port", option, first)
+		w.fail("etcd's option --%s has %.200q, but must have a URL with a host and a port", option, first)
 		return &url.URL{}
 	}
 	return u
@@ -117,10 +124,10 @@ func (w *writer) url(option string) *url.URL {
 
 // path writes a key with the path on the host.
 func (w *writer) path(key, option string) {
-	inside := w.required(option)
-	path, mounted := w.onHost(inside)
-	if !mounted {
-		w.fail("etcd's option --%s has %s, which is on no volume of the type hostPath, so the agent cannot read it", option, inside)
+	inside := w.known(option, w.required(option))
+	path, err := w.locate(inside)
+	if err != nil {
+		w.fail("etcd's option --%s has %.200s, which %w", option, inside, err)
 	}
 	w.line("  %s: %q", key, path)
 }

@@ -3,14 +3,14 @@
 package kubeadm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"go.yaml.in/yaml/v3"
 
 	"github.com/quorumd/quorumd/agent/smallfile"
 )
@@ -20,7 +20,9 @@ const DefaultManifest = "/etc/kubernetes/manifests/etcd.yaml"
 
 // manifest has the parts of a pod that say how a program runs.
 type manifest struct {
-	Spec struct {
+	Kind     string
+	Metadata struct{ Name string }
+	Spec     struct {
 		Containers []container
 		Volumes    []struct {
 			Name     string
@@ -32,17 +34,25 @@ type manifest struct {
 type container struct {
 	Name          string
 	Command, Args []string
-	Env           []struct{ Name, Value string }
-	VolumeMounts  []struct {
-		Name      string
-		MountPath string `yaml:"mountPath"`
+	WorkingDir    string `yaml:"workingDir"`
+	Env           []struct {
+		Name, Value string
+		ValueFrom   *struct{} `yaml:"valueFrom"`
+	}
+	VolumeMounts []struct {
+		Name        string
+		MountPath   string `yaml:"mountPath"`
+		SubPath     string `yaml:"subPath"`
+		SubPathExpr string `yaml:"subPathExpr"`
 	} `yaml:"volumeMounts"`
 }
 
-// pod is one container of a manifest.
+// pod is one container of a manifest, with the values of its variables in their places.
 type pod struct {
 	container
-	// hostPaths has the directory on the host for each directory that is mounted in the container.
+	podName string
+	// hostPaths has the directory on the host for each directory that is mounted in the container. It is empty for
+	// another type of volume.
 	hostPaths map[string]string
 }
 
@@ -52,21 +62,26 @@ func readPod(path, name string) (pod, error) {
 	if err != nil {
 		return pod{}, err
 	}
-	var m manifest
-	if err := yaml.Unmarshal(smallfile.UTF8(data), &m); err != nil {
+	m, err := decode(smallfile.UTF8(data))
+	if err != nil {
 		return pod{}, fmt.Errorf("%s is no manifest of a pod: %w", path, err)
 	}
 	i := slices.IndexFunc(m.Spec.Containers, func(c container) bool { return c.Name == name })
 	if i < 0 {
 		return pod{}, fmt.Errorf("%s has no container with the name %s: name etcd's manifest with --manifest", path, name)
 	}
-	p := pod{m.Spec.Containers[i], map[string]string{}}
+	p := pod{container: m.Spec.Containers[i], podName: m.Metadata.Name, hostPaths: map[string]string{}}
+	p.expandVariables()
+	volumes := map[string]string{}
+	for _, v := range m.Spec.Volumes {
+		volumes[v.Name] = v.HostPath.Path
+	}
 	for _, mount := range p.VolumeMounts {
-		for _, v := range m.Spec.Volumes {
-			if v.Name == mount.Name && v.HostPath.Path != "" {
-				p.hostPaths[filepath.Clean(mount.MountPath)] = v.HostPath.Path
-			}
+		host := volumes[mount.Name]
+		if host != "" {
+			host = filepath.Join(host, mount.SubPath)
 		}
+		p.hostPaths[filepath.Join("/", mount.MountPath)] = host
 	}
 	return p, nil
 }
@@ -99,23 +114,49 @@ func (p pod) flag(name string) (value string) {
 	return value
 }
 
-// option returns one of etcd's options, from its flag or its variable.
+// option returns one of etcd's options, from its flag or else from the last entry of its variable.
 func (p pod) option(name string) string {
-	value, variable := p.flag(name), "ETCD_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+	value, variable := "", "ETCD_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 	for _, e := range p.Env {
-		if e.Name == variable && value == "" {
+		if e.Name == variable {
 			value = e.Value
 		}
 	}
-	return value
+	return cmp.Or(p.flag(name), value)
 }
 
-// onHost returns where the host has a path of the container. It returns false if no volume has it.
+// onHost returns where the host has a path of the container. It returns false unless one volume of the type
+// hostPath is known to have all of it.
 func (p pod) onHost(path string) (string, bool) {
-	for dir := filepath.Clean(path); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if host, mounted := p.hostPaths[dir]; mounted {
-			return filepath.Join(host, strings.TrimPrefix(filepath.Clean(path), dir)), true
+	host, err := p.locate(path)
+	return host, err == nil
+}
+
+// locate is like onHost. Its error continues a sentence about the path.
+func (p pod) locate(path string) (string, error) {
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(p.WorkingDir, path)
+	}
+	if path = filepath.Clean(path); !filepath.IsAbs(path) {
+		return "", errors.New("depends on the working directory of the image: write the whole path")
+	}
+	for _, mounted := range slices.Sorted(maps.Keys(p.hostPaths)) {
+		if strings.HasPrefix(mounted, path+"/") {
+			return "", fmt.Errorf("has a further volume at %s, but the agent needs all of it in one directory", mounted)
 		}
 	}
-	return "", false
+	dir := path
+	for _, mounted := p.hostPaths[dir]; !mounted && dir != "/"; _, mounted = p.hostPaths[dir] {
+		dir = filepath.Dir(dir)
+	}
+	host := filepath.Join(p.hostPaths[dir], strings.TrimPrefix(path, dir))
+	switch {
+	case p.hostPaths[dir] == "":
+		return "", errors.New("is on no volume of the type hostPath, so the agent cannot read it")
+	case isUnknown(host):
+		return "", errors.New(needsVariable)
+	}
+	return host, nil
 }
+
+const needsVariable = "needs a variable whose value is not in the manifest: write the value itself"
