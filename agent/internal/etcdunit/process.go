@@ -105,8 +105,10 @@ func runOf(pid int) string {
 }
 
 // Allow saves the permit, which only a unit with quorumd's guard reads. So etcd starts at the next boot if an
-// operator later lets the agent control its unit.
-func (p *Process) Allow(ctx context.Context) error { return p.Unit.Allow(ctx) }
+// operator later lets the agent control its unit. The agent calls Allow for each member that is new to it.
+func (p *Process) Allow(ctx context.Context) error {
+	return errors.Join(p.forgetCrashes(ctx), p.Unit.Allow(ctx))
+}
 
 // Start always fails.
 func (*Process) Start(context.Context, model.StartEtcd) error { return errHasOwner }
