@@ -29,12 +29,10 @@ func checkNode(ctx context.Context, cfg config.Config, p platform, o platformOpt
 		}
 		e, refused := errors.AsType[record.NodeError](record.Store{Dir: cfg.StateDir}.CheckNode(o.record, self, here))
 		switch {
-		case !refused:
+		case !refused, cfg.Etcd.HasOwner(): // the owner decides on which machine, and under which name, the member runs
 			return nil
 		case e.Reason == model.NodeRenamed:
 			return refusal{e.Reason, e.Cause, advise(problem.CorrectName)}
-		case cfg.Etcd.HasOwner(): // the owner decides on which machine the member may start
-			return nil
 		}
 		return refusal{e.Reason, e.Cause, stepAfterMove(o.retry != nil && othersHaveQuorum(ctx, cfg, p, o.record))}
 	})
