@@ -74,6 +74,9 @@ func (a *Agent) createObservers() {
 	if a.deps.KeepState != nil {
 		add(observeWith(a, model.SourceLostState, "saved state", a.deps.KeepState, &v.LostState))
 	}
+	if a.deps.Manifest != nil {
+		add(observeWith(a, model.SourceManifest, "etcd's manifest", a.deps.Manifest, &v.Manifest))
+	}
 	if a.deps.Gateway != nil {
 		add(model.SourceGateway, a.observeGateway)
 	}

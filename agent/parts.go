@@ -49,6 +49,8 @@ type Deps struct {
 	Rebooters func(context.Context) ([]model.Rebooter, error)
 	// KeepState is nil for an agent that only observes.
 	KeepState StateKeeper
+	// Manifest compares the configuration with the file from which an owner runs etcd. It can be nil.
+	Manifest func(context.Context) (model.Manifest, error)
 	// PortTaken reports whether a process possibly listens on this node's client port. If PortTaken is
 	// nil, the port counts as free.
 	PortTaken func(context.Context) bool

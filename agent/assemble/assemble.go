@@ -45,7 +45,7 @@ func (n *node) commonDeps(self model.Self, p parts) agent.Deps {
 		Rebooters:     rebooters{state: p.conn.StateIfActive, fleetLock: n.cfg.Listen.FleetLock, root: "/"}.find,
 		Scripts: scriptRunner{cfg: n.cfg.Reboot, log: n.log,
 			env: []string{"QUORUMD_INSTANCE=" + string(self.Instance), "QUORUMD_CLUSTER=" + p.cluster}},
-		Notify: n.notify,
+		Notify: n.notify, Manifest: n.manifestReader(),
 	}
 	if c := n.cfg.Certificates; c.CA != "" {
 		all.Certs = issuedCertificates{CertSets: n.certs, files: c, issuer: p.issuer, inFile: p.static != nil, oldCA: n.oldCA, storedCA: n.storedCA}

@@ -53,12 +53,14 @@ type Sources struct {
 	Reload func() (config.Config, error)
 	// OwnersURLs returns the values of [config.EtcdListenOptions] for an etcd that has an owner, as far as they are known.
 	OwnersURLs func() []string
+	// Manifest compares the configuration with the file from which that owner runs etcd.
+	Manifest func() model.Manifest
 }
 
 // RunWith is like [Run], with further sources.
 func RunWith(ctx context.Context, cfg config.Config, s Sources, b Build, log *slog.Logger) error {
 	limitRuntime()
-	n := &node{cfg: cfg, loaded: cfg, reload: s.Reload, ownersURLs: s.OwnersURLs, build: b, started: time.Now(), log: log, registry: prometheus.NewRegistry(), store: record.Store{Dir: cfg.StateDir, Memory: &record.Memory{}}}
+	n := &node{cfg: cfg, loaded: cfg, reload: s.Reload, ownersURLs: s.OwnersURLs, manifest: s.Manifest, build: b, started: time.Now(), log: log, registry: prometheus.NewRegistry(), store: record.Store{Dir: cfg.StateDir, Memory: &record.Memory{}}}
 	err := n.run(ctx)
 	if err != nil && ctx.Err() == nil {
 		n.log.Error("agent stopped", "error", err)
@@ -88,6 +90,7 @@ type node struct {
 
 	ports      *portKeeper
 	ownersURLs func() []string // see [Sources]
+	manifest   func() model.Manifest
 
 	// waitingFor is what the agent waits for before its first decision, or nil.
 	waitingFor atomic.Pointer[wait]

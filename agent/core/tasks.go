@@ -147,7 +147,7 @@ func (c *Core) setIntervals(listed []model.Task, w *Work) {
 		model.SourcePeers: r.peers, model.SourceVersions: r.versions, model.SourceLocalEtcd: local,
 		model.SourceUnit: unitEvery, model.SourceUnits: units, model.SourceLogin: idleEvery, model.SourceRebootSignals: idleEvery,
 		model.SourceCertificates: certificatesEvery, model.SourceTagged: r.tagged, model.SourceStore: r.store, model.SourceRegion: r.region,
-		model.SourceRebooters: rebootersEvery, model.SourceLinks: idleEvery,
+		model.SourceRebooters: rebootersEvery, model.SourceLinks: idleEvery, model.SourceManifest: idleEvery,
 		model.SourceLostState: idleEvery, model.SourceChange: change, model.SourceVitals: idleEvery, model.SourceGateway: idleEvery,
 	}
 }

@@ -46,6 +46,7 @@ const (
 	CmdSetTag
 	CmdTerminate
 	CmdForgetMachine
+	CmdSetupKubeadm
 
 	// NumCommandKinds is not a command.
 	NumCommandKinds
@@ -78,6 +79,7 @@ var commandWords = [NumCommandKinds]string{
 	CmdSetTag:          "aws autoscaling create-or-update-tags --tags",
 	CmdTerminate:       terminateWords,
 	CmdForgetMachine:   ForgetCommand("machine"),
+	CmdSetupKubeadm:    "quorumd setup-kubeadm",
 }
 
 // String returns the words with which each command of this kind begins.

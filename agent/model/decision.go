@@ -152,12 +152,13 @@ const (
 	SourceLostState // for warnings only
 	SourceVitals
 	SourceChange
-	SourceGateway // for warnings only
+	SourceGateway  // for warnings only
+	SourceManifest // for advice only
 	// NumSources is the number of sources.
 	NumSources
 )
 
-var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region", "rebooters", "links", "lost-state", "change", "vitals", "gateway"}
+var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region", "rebooters", "links", "lost-state", "change", "vitals", "gateway", "manifest"}
 
 // String returns the source's name.
 func (s Source) String() string { return sourceNames[s] }

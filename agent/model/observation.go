@@ -55,6 +55,8 @@ func (v *View) Observed(s Source) Observation {
 		return &v.Rebooters
 	case SourceLostState:
 		return &v.LostState
+	case SourceManifest:
+		return &v.Manifest
 	case SourceVitals:
 		return &v.Vitals
 	case SourceLinks:

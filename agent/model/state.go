@@ -50,6 +50,8 @@ type KnowState struct {
 	// DownSince is when the last process of etcd's unit on this node ended, or zero while a process
 	// runs.
 	DownSince time.Time
+	// OtherDirSince is since when an etcd with an owner has responded although no process uses its data directory, or zero.
+	OtherDirSince time.Time
 }
 
 // WitnessState is what package witness remembers about the group's tag.

@@ -87,6 +87,8 @@ type View struct {
 	Rebooters Fact[[]Rebooter]
 	// LostState is why the agent cannot write its lost state again, or empty. It is for warnings only.
 	LostState Fact[string]
+	// Manifest compares the configuration with the file from which an owner runs etcd, for advice only.
+	Manifest Fact[Manifest]
 	// Certificates are this node's certificate files and those that its etcd presents, for warnings only.
 	Certificates Fact[[]Certificate]
 	// Gateway is the last try of etcd's HTTP gateway on this node, for warnings only.

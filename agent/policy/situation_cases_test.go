@@ -12,6 +12,10 @@ var situationCases = map[string]struct {
 	first, second string // patterns for the two lines
 	arrange       func(*scene)
 }{
+	"ConfigOutdated": {"^ok.*etcd.data_dir on this node no longer fits etcd's manifest, which gives /new instead of /old$", ": quorumd setup-kubeadm$", func(s *scene) {
+		s.cfg, s.view = ownerConfig(), withOwner(moveData)
+	}},
+
 	"UnlistedVoter": {"^at-risk.*the voter c is not on the list; c does not respond$", "Otherwise run on a: quorumd remove c$", func(s *scene) {
 		s.cfg, s.view = staticConfig(), withoutC()
 		switchOff(&s.view, "c", 3)

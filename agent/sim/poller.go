@@ -12,7 +12,7 @@ const unitInterval = 100 * time.Millisecond
 
 // pace changes how often the sources are polled.
 func (a *agent) pace(every [model.NumSources]time.Duration) {
-	every[model.SourceUnit], every[model.SourceCertificates] = unitInterval, 0
+	every[model.SourceUnit], every[model.SourceCertificates], every[model.SourceManifest] = unitInterval, 0, 0
 	every[model.SourceRebooters], every[model.SourceLostState], every[model.SourceGateway] = 0, 0, 0
 	if !a.w.disks.sampled {
 		every[model.SourceVitals] = 0

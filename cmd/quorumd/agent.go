@@ -10,7 +10,6 @@ import (
 	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/explain"
-	"github.com/quorumd/quorumd/cmd/quorumd/internal/kubeadm"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -33,12 +32,12 @@ Only one agent can use a state_dir. A second one exits with an error.`,
 			log := newLog(a.ui.err, r.Config.Log.Format, r.Config.Log.Level, messageIDs(r.Config))
 			logOldNames(log, r.From)
 			logWarnings(log, r)
-			reload := func() (config.Config, error) {
+			sources := a.ownersSources(r)
+			sources.Reload = func() (config.Config, error) {
 				now, err := loadFrom(a.configPath, a.environ)
 				return now.Config, err
 			}
-			ownersURLs := func() []string { return kubeadm.ListenURLs(kubeadm.DefaultManifest) }
-			return assemble.RunWith(cmd.Context(), r.Config, assemble.Sources{Reload: reload, OwnersURLs: ownersURLs}, thisBuild(), log)
+			return assemble.RunWith(cmd.Context(), r.Config, sources, thisBuild(), log)
 		},
 	}
 }

@@ -115,6 +115,9 @@ func (n *labNode) quorumd(args ...string) (string, int) {
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
+// anyExit lets await accept each exit code.
+const anyExit = -2
+
 // await repeats a command until it has this exit code, and its output matches a pattern. It returns the output.
 func (n *labNode) await(code int, pattern string, args ...string) string {
 	n.t.Helper()
@@ -122,7 +125,7 @@ func (n *labNode) await(code int, pattern string, args ...string) string {
 	defer cancel()
 	for {
 		out, got := n.quorumd(args...)
-		if got == code && regexp.MustCompile(pattern).MatchString(out) {
+		if (got == code || code == anyExit) && regexp.MustCompile(pattern).MatchString(out) {
 			return out
 		}
 		if !sleep.For(ctx, 200*time.Millisecond) {

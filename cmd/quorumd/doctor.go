@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/assemble"
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/doctor"
 	"github.com/quorumd/quorumd/agent/sleep"
 )
@@ -55,7 +56,7 @@ Exit codes:
 	output := outputFlag(cmd, "text", "json")
 	cmd.Flags().DurationVar(&wait, "wait", 0, "repeat until the member is healthy and no check fails, for at most this time")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		cfg, _, err := a.load()
+		cfg, from, err := a.load()
 		if err = cmp.Or(err, a.awaitsSetup()); err != nil {
 			return err
 		}
@@ -63,7 +64,7 @@ Exit codes:
 			_ = assemble.UseAgentSettings(cmd.Context()) // ignore the error, because the examination reports a failure of systemd
 		}
 		found, err := examineFor(cmd.Context(), wait, func(ctx context.Context) ([]doctor.Finding, error) {
-			return assemble.Examine(ctx, cfg, thisBuild())
+			return assemble.ExamineWith(ctx, cfg, a.ownersSources(config.Result{Config: cfg, From: from}), thisBuild())
 		})
 		if err != nil {
 			return err

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/model"
@@ -33,29 +36,39 @@ quorumd.yaml. It changes no file of Kubernetes. The agent then backs up etcd, co
 members, and says what is wrong. It never starts or stops etcd, and never changes its members.
 Reboots stay off until you turn them on.
 
-If the node already has such a configuration, the command keeps it, and only starts the agent.`,
+Run the command again after etcd has got another directory, name, address, port or certificate
+file. It then updates these values, keeps all other keys, and restarts the agent. It never
+changes a quorumd.yaml that you have written yourself.`,
 		Example: `  quorumd setup-kubeadm
   quorumd setup-kubeadm --dry-run    # only prints the configuration`,
 		Args: cobra.NoArgs,
 	}
-	cmd.Flags().StringVar(&manifest, "manifest", kubeadm.DefaultManifest, "the manifest of etcd's static pod")
+	cmd.Flags().StringVar(&manifest, "manifest", kubeadm.DefaultManifest, "the manifest of etcd's static pod; a later run uses the same one")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the configuration, and change nothing")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		text, err := kubeadm.Config(manifest, time.Now())
+		if !cmd.Flags().Changed("manifest") {
+			manifest = cmp.Or(a.sourceManifest(), manifest)
+		}
+		manifest, err := filepath.Abs(manifest) // the agent reads it again
+		if err != nil {
+			return err
+		}
+		text, changes, err := a.configFrom(manifest)
 		if err != nil {
 			return usageError{err}
 		}
+		a.warnOfCopies(manifest)
 		if dryRun {
 			_, err := a.ui.out.Write(text)
 			return err
 		}
-		if err := a.saveFirstConfig(text); err != nil {
+		if err := a.saveConfig(text, changes, manifest); err != nil {
 			return err
 		}
 		if err := a.checkPorts(kubeadm.ListenURLs(manifest)); err != nil {
 			return err
 		}
-		if err := enableAgent(cmd.Context()); err != nil {
+		if err := restartAgent(cmd.Context()); err != nil {
 			return fmt.Errorf("%w; install quorumd's package, and repeat this command as root", err)
 		}
 		return a.awaitAdoption(cmd.Context())
@@ -63,8 +76,31 @@ If the node already has such a configuration, the command keeps it, and only sta
 	return cmd
 }
 
-// saveFirstConfig never replaces a file, because an operator can have edited it.
-func (a *app) saveFirstConfig(text []byte) error {
+// configFrom returns the configuration for a manifest. If this command has written the present one, the result is
+// that file with the returned changes.
+func (a *app) configFrom(manifest string) ([]byte, []model.KeyChange, error) {
+	fresh, err := kubeadm.Config(manifest, time.Now())
+	if err != nil || a.sourceManifest() == "" || !a.quietConfig().Etcd.HasOwner() {
+		return fresh, nil, err
+	}
+	if _, err := config.LoadResult(a.configPath, a.environ); err != nil {
+		return fresh, nil, nil // saveConfig reports the error
+	}
+	old, err := config.ReadFile(config.Path(a.configPath, a.environ))
+	if err != nil {
+		return nil, nil, err
+	}
+	return kubeadm.Update(old, manifest, time.Now())
+}
+
+func (a *app) warnOfCopies(manifest string) {
+	for _, w := range assemble.ManifestWarnings(a.quietConfig(), kubeadm.Copies(manifest)) {
+		a.ui.say("warning: %s", w.Detail)
+	}
+}
+
+// saveConfig never changes a file that an operator has written.
+func (a *app) saveConfig(text []byte, changes []model.KeyChange, manifest string) error {
 	path := config.Path(a.configPath, a.environ)
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		err := errors.Join(durable.MkdirAll(filepath.Dir(path), 0o755), durable.MkdirAll(cloudconfig.LocalBackupDir, 0o700))
@@ -77,14 +113,41 @@ func (a *app) saveFirstConfig(text []byte) error {
 		a.ui.say("Wrote %s.", path)
 		return nil
 	}
-	c, _, err := a.load()
+	c, from, err := a.load()
 	if err != nil {
 		return err
 	}
 	if !c.Etcd.HasOwner() {
 		return mistake("%s is for an etcd that runs as %s: if you no longer need that file, move it away, and repeat this command", path, c.Etcd.Unit)
 	}
-	a.ui.say("Kept %s. To see what this command would write, add --dry-run.", path)
+	if a.sourceManifest() != "" {
+		return a.updateConfig(path, text, changes)
+	}
+	a.ui.say("Kept %s, because this command has not written it. To see what it would write, add --dry-run.", path)
+	for _, k := range kubeadm.Compare(config.Result{Config: c, From: from}, manifest, time.Now()).Changes {
+		a.ui.say("warning: %s is %q, but the manifest gives %q", k.Key, k.Has, k.Needs)
+	}
+	return nil
+}
+
+// updateConfig keeps the permissions of the file, and a link to it.
+func (a *app) updateConfig(path string, text []byte, changes []model.KeyChange) error {
+	if old, err := config.ReadFile(path); err == nil && bytes.Equal(old, text) {
+		a.ui.say("Kept %s, because it fits the manifest.", path)
+		return nil
+	}
+	target, errLink := filepath.EvalSymlinks(path)
+	info, err := os.Stat(path)
+	if err = cmp.Or(errLink, err); err == nil {
+		err = durable.WriteFile(target, text, info.Mode().Perm())
+	}
+	if err != nil {
+		return fmt.Errorf("write the configuration: %w; repeat this command as root", err)
+	}
+	a.ui.say("Updated %s.", path)
+	for _, k := range changes {
+		a.ui.say("  %s was %q, and is now %q", k.Key, k.Has, k.Needs)
+	}
 	return nil
 }
 
@@ -102,7 +165,8 @@ func (a *app) checkPorts(etcdURLs []string) error {
 	return nil
 }
 
-func enableAgent(ctx context.Context) error {
+// restartAgent returns when the last agent has ended, so that the next status is that of the new one.
+func restartAgent(ctx context.Context) error {
 	conn, err := units.Dial(ctx, units.Options{})
 	if err != nil {
 		return err
@@ -111,7 +175,18 @@ func enableAgent(ctx context.Context) error {
 	if err := conn.Enable(ctx, units.AgentUnit); err != nil {
 		return err
 	}
-	return conn.Start(ctx, units.AgentUnit)
+	old, err := conn.State(ctx, units.AgentUnit)
+	if err == nil {
+		err = conn.Restart(ctx, units.AgentUnit)
+	}
+	for err == nil && old.MainPID != 0 {
+		var now units.UnitState
+		if now, err = conn.State(ctx, units.AgentUnit); now.MainPID != old.MainPID {
+			break
+		}
+		sleep.For(ctx, statusPoll) // the next call fails if ctx has ended
+	}
+	return err
 }
 
 // adoptsWithin is how long a new agent can take to find its healthy member.

@@ -38,6 +38,9 @@ func (a *app) readState(ctx context.Context, f statusFlags, read statusFunc, cli
 // unknown, it returns that error.
 func (a *app) beforeDecision(ctx context.Context, f statusFlags, failed error) (report, error) {
 	lines := func(state agentState, situation string, c peer.Cluster) (report, error) {
+		if outdated, is := a.outdatedLines(); is && f.socket == "" {
+			c = outdated
+		}
 		c.SetSituation(situation, "the-state-is-unknown")
 		return report{Version: 1, Cluster: c, Others: []remoteNode{}, agent: state}, nil
 	}

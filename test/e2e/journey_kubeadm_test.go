@@ -9,10 +9,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
@@ -58,6 +60,20 @@ func TestJourneyWithKubeadm(t *testing.T) {
 	}
 	c.awaitHealthy()
 	c.awaitNewLog()
+
+	t.Log("step: the data moves to another directory")
+	c.moveData(c.all[2])
+	c.awaitHealthy()
+}
+
+// moveData changes a manifest, and follows the advice that another node then gives.
+func (c controlPlane) moveData(m *plainMachine) {
+	m.run(`mv /etc/kubernetes/manifests/etcd.yaml /root; while pidof etcd; do sleep 1; done; mv /var/lib/etcd /var/lib/moved
+		sed -i 's|/var/lib/etcd$|/var/lib/moved|' /root/etcd.yaml; mv /root/etcd.yaml /etc/kubernetes/manifests`)
+	o := operator{t: c.t, ctx: c.t.Context(), host: func(node string) *systemdlab.Host {
+		return c.all[slices.IndexFunc(c.all, func(m *plainMachine) bool { return m.Name() == node })].Host
+	}}
+	o.follow(c.all[0].Host, model.CmdSetupKubeadm, "etcd.data_dir on "+m.Name())
 }
 
 // restartUnderLock checks that a member has a new process, and that no agent then counts it as unstable.

@@ -166,6 +166,8 @@ func (m *methodCall) runManager() ([]any, *dbus.Error) {
 		return m.queue(name, jobStop)
 	case "RestartUnit":
 		return m.queue(name, jobRestart)
+	case "EnableUnitFiles": // changes nothing, because a Host never boots
+		return []any{true, []struct{ Type, File, Destination string }{}}, nil
 	case "GetUnit":
 		if h.units[name] == nil {
 			return nil, noSuchUnit(name)

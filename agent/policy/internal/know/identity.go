@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -28,6 +29,8 @@ func (p *Pass) identify() (own model.Identity, why string) {
 	}
 	runs, answers := p.OnPort()
 	switch {
+	case answers && p.UsesOtherDir():
+		return model.Identity{}, warn.Describe(p.Config, problem.OtherDataDir, say.File(p.View.Data.Value.Dir))
 	case answers && p.EtcdRuns():
 		return p.identifyByPort(runs, disk, saved)
 	case answers && disk.IsZero() && saved.IsZero(): // for example a static pod of Kubernetes

@@ -69,6 +69,7 @@ func NewPass(cfg model.Config, st model.State, v *model.View) *Pass {
 // Track updates [model.KnowState].
 func Track(p *Pass) {
 	p.trackDown()
+	p.trackOtherDir()
 	p.trackTerminated()
 	p.trackNotFound()
 	p.trackZero()

@@ -65,6 +65,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	reboot.RebooterWarnings(p, w)
 	machineWarnings(p, w)
 	lostStateWarning(p, w)
+	w.AddManifest(p.View.Manifest.Value)
 	recoverySpaceWarning(p, w)
 	certificateWarnings(p, w)
 	clientCertificateWarnings(p, w)

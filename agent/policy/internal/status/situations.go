@@ -22,8 +22,11 @@ func Situations() []Situation { return slices.Clone(situations) }
 
 // situations is ordered: the first match wins. So a condition need not exclude the rows above it.
 var situations = []Situation{
-	// The first five groups can occur together with a situation further down. Such a row asks for the first match below
+	// The first groups can occur together with a situation further down. Such a row asks for the first match below
 	// its group, quotes that cause, and does not match if that step is the better one.
+
+	// The agent looks for its etcd in the wrong place.
+	{problem.ConfigOutdated, isOutdated, outdatedCause, followManifest},
 
 	// An operator has taken a node from the list.
 	{problem.NotOnList, hasUnlistedVoter, unlistedCause, removeUnlisted},

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
@@ -23,17 +22,25 @@ func Config(manifest string, now time.Time) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	text, c, err := p.config(manifest)
+	if err != nil {
+		return nil, err
+	}
+	return text, cmp.Or(clientFiles(c.Etcd).check(now), peerFiles(c.Etcd).check(now))
+}
+
+// config returns a new quorumd.yaml for the pod, as text and parsed.
+func (p pod) config(manifest string) ([]byte, config.Config, error) {
 	w := writer{pod: p}
 	w.write(manifest)
 	if w.problem != nil {
-		return nil, fmt.Errorf("%s: %w", manifest, w.problem)
+		return nil, config.Config{}, fmt.Errorf("%s: %w", manifest, w.problem)
 	}
 	c, _, err := config.Parse("", w.text, nil)
 	if errs := (config.Errors{}); errors.As(err, &errs) {
-		return nil, fmt.Errorf("%s has a value that quorumd cannot use for %s: %s", manifest, errs[0].Key, errs[0].Problem)
+		return nil, c, fmt.Errorf("%s has a value that quorumd cannot use for %s: %s", manifest, errs[0].Key, errs[0].Problem)
 	}
-	e := c.Etcd
-	return w.text, cmp.Or(checkFiles(e.CAFile, e.CertFile, e.KeyFile, now), checkFiles(e.PeerCAFile, e.PeerCertFile, e.PeerKeyFile, now))
+	return w.text, c, err
 }
 
 // writer collects the lines of the file, and the first problem.
@@ -60,7 +67,8 @@ func (w *writer) write(manifest string) {
 	if client.Hostname() != peer.Hostname() {
 		node += " client=" + client.Hostname()
 	}
-	w.line("# quorumd setup-kubeadm has written this file from %s.", strconv.Quote(manifest))
+	w.line("%s", originOf(manifest))
+	w.line("# Keep that line, so that the agent notices when the manifest changes.")
 	w.line("# After a change, run: systemctl restart quorumd")
 	w.line("cluster: kubernetes\nplatform:\n  kind: static")
 	w.line("  nodes: [%q] # only this node; the others come from etcd's member list", node)

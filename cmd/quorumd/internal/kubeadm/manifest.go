@@ -1,5 +1,5 @@
-// Package kubeadm makes a configuration of the agent from the static pod in which kubeadm runs etcd. It only
-// reads the files of Kubernetes.
+// Package kubeadm makes a configuration of the agent from the static pod in which kubeadm runs etcd, and keeps
+// the two in step. It only reads the files of Kubernetes.
 package kubeadm
 
 import (
