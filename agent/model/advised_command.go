@@ -48,6 +48,7 @@ const (
 	CmdTerminate
 	CmdForgetMachine
 	CmdRemoveMember
+	CmdSetupKubeadm
 
 	// NumCommandKinds is not a command.
 	NumCommandKinds
@@ -82,6 +83,7 @@ var commandWords = [NumCommandKinds]string{
 	CmdTerminate:       terminateWords,
 	CmdForgetMachine:   ForgetCommand("machine"),
 	CmdRemoveMember:    "etcdctl member remove",
+	CmdSetupKubeadm:    "quorumd setup-kubeadm",
 }
 
 // String returns the words with which each command of this kind begins.

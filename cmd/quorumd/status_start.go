@@ -37,6 +37,10 @@ func (a *app) readState(ctx context.Context, f statusFlags, read statusFunc, cli
 // unknown, it returns that error.
 func (a *app) beforeDecision(ctx context.Context, f statusFlags, failed error) (report, error) {
 	lines := func(state agentState, c peer.Cluster) (report, error) {
+		if outdated, is := a.outdatedLines(); is && f.socket == "" {
+			outdated.Situation, outdated.Runbook = c.Situation, c.Runbook
+			c = outdated
+		}
 		return report{Version: 1, Cluster: c, Others: []remoteNode{}, agent: state}, nil
 	}
 	switch {
