@@ -1,5 +1,6 @@
 // Package rebuild makes a new etcd cluster with one member. The data comes from a member whose
-// cluster has lost quorum, or from a snapshot.
+// cluster has lost quorum, or from a snapshot. With [Together], several nodes restore one snapshot as
+// the members of one cluster.
 //
 // If several members still have data, the caller chooses the one with the newest log, see
 // [LastEntry]. [Run] keeps all entries of this log, even those that are not marked as committed. A

@@ -48,6 +48,12 @@ func (j Job) expireTokens(ctx context.Context, from source, built datadir.Dirs) 
 	if err != nil {
 		return err
 	}
+	if j.Together != (Together{}) { // only what all nodes know may decide
+		if !now.HasUsers {
+			return nil
+		}
+		return beginLogAt(built, firstIndex(from.applied, time.UnixMicro(j.Together.UnixMicro)))
+	}
 	// Ignore these errors, because missing or damaged data is a reason to restore.
 	old, _ := Describe(ctx, databaseIn(j.Dirs.Data), true)
 	if !now.HasUsers && !old.HasUsers {

@@ -59,7 +59,24 @@ type Job struct {
 	// CopyTo is the path for a copy of the database that contains all entries of the log. If it is
 	// set, Run only writes this copy, and makes no new cluster.
 	CopyTo string
+	// Together makes this node one of several that restore the same snapshot, and then start as one
+	// cluster. Without it, the new cluster has only this node's member.
+	Together Together `json:",omitzero"`
 }
+
+// Together has what must be the same on all nodes of one restore. Their data would differ if each
+// node used its own clock and its own old data.
+type Together struct {
+	// Members lists all members, in the format of etcd's --initial-cluster.
+	Members string
+	// Revision is the first revision. The caller must make sure that no earlier cluster has reached it.
+	Revision int64
+	// UnixMicro stands in for the clock.
+	UnixMicro int64
+}
+
+// initialCluster returns the members of the new cluster.
+func (j Job) initialCluster() string { return cmp.Or(j.Together.Members, j.Name+"="+j.PeerURL) }
 
 // sameAs reports whether two jobs are attempts to build the same cluster. A later attempt can know
 // more revisions, and an earlier release has saved none of these fields.
@@ -70,7 +87,7 @@ func (j Job) sameAs(other Job) bool {
 
 // IDs returns the ids of the new cluster and its member.
 func (j Job) IDs() (model.ClusterID, model.MemberID, error) {
-	urls, err := types.NewURLsMap(j.Name + "=" + j.PeerURL)
+	urls, err := types.NewURLsMap(j.initialCluster())
 	if err != nil {
 		return 0, 0, err
 	}
@@ -78,7 +95,11 @@ func (j Job) IDs() (model.ClusterID, model.MemberID, error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	return model.ClusterID(c.ID()), model.MemberID(c.MemberIDs()[0]), nil
+	own := c.MemberByName(j.Name)
+	if own == nil {
+		return 0, 0, fmt.Errorf("the members %s do not include %s", j.initialCluster(), j.Name)
+	}
+	return model.ClusterID(c.ID()), model.MemberID(own.ID), nil
 }
 
 // Run archives the data in Dirs, and replaces it with the data of the new cluster. etcd must be
@@ -186,7 +207,7 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 	}
 	err = snapshot.NewV3(zap.NewNop()).Restore(snapshot.RestoreConfig{
 		SnapshotPath: from.path, SkipHashCheck: j.Snapshot == "" || j.NoChecksum,
-		Name: j.Name, PeerURLs: []string{j.PeerURL}, InitialCluster: j.Name + "=" + j.PeerURL, InitialClusterToken: j.Token,
+		Name: j.Name, PeerURLs: []string{j.PeerURL}, InitialCluster: j.initialCluster(), InitialClusterToken: j.Token,
 		OutputDataDir: part, OutputWALDir: log,
 	})
 	if err != nil {

@@ -32,7 +32,10 @@ func (j Job) raiseRevision(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	revision := model.FirstRevision(max(c.Revision, j.Above, HighestRevision(ctx, j.Dirs)), time.Now())
+	revision := j.Together.Revision
+	if revision == 0 {
+		revision = model.FirstRevision(max(c.Revision, j.Above, HighestRevision(ctx, j.Dirs)), time.Now())
+	}
 	be := backend.NewDefaultBackend(zap.NewNop(), path)
 	tx := be.BatchTx()
 	tx.LockOutsideApply()
