@@ -108,6 +108,7 @@
 // Commands, installation and the simulator:
 //
 //	cmd/quorumd                      the command line
+//	cmd/quorumd/internal/controlplane  quorumd kubeadm
 //	cmd/quorumd/internal/deployment  quorumd init
 //	cmd/quorumd/internal/kubeadm     quorumd setup-kubeadm
 //	cmd/quorumd/internal/top         quorumd top

@@ -58,6 +58,7 @@ If the node already has such a configuration, the command keeps it, and only sta
 		if err := enableAgent(cmd.Context()); err != nil {
 			return fmt.Errorf("%w; install quorumd's package, and repeat this command as root", err)
 		}
+		a.sayFilesToKeep(manifest)
 		return a.awaitAdoption(cmd.Context())
 	}
 	return cmd

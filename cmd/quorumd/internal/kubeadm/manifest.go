@@ -30,7 +30,7 @@ type manifest struct {
 }
 
 type container struct {
-	Name          string
+	Name, Image   string
 	Command, Args []string
 	Env           []struct{ Name, Value string }
 	VolumeMounts  []struct {

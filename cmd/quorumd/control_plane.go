@@ -1,0 +1,177 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/cmd/quorumd/internal/controlplane"
+	"github.com/quorumd/quorumd/cmd/quorumd/internal/kubeadm"
+)
+
+func (a *app) kubeadmCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "kubeadm",
+		Short: "Restore the etcd of kubeadm, and list the files that a new machine needs",
+		Long: `These commands are for a node on which 'quorumd setup-kubeadm' has run. They take etcd's name,
+URLs and directory from its manifest. None of them stops or starts a pod. You do that by moving
+the manifests to /etc/kubernetes/stopped, and back.
+
+A restore has five steps. Finish each one on all nodes before you begin the next:
+
+1. On one node, run 'quorumd kubeadm prepare --latest'. Copy /root/restore to the others.
+2. Move the manifests away, and run 'quorumd kubeadm wait stopped'.
+3. Run 'quorumd kubeadm restore'.
+4. Move the manifests back.
+5. Run 'quorumd kubeadm wait restored'.
+
+docs/kubernetes.md has the whole commands, and the steps for a new machine.`,
+		Example: `  quorumd kubeadm prepare --latest
+  quorumd kubeadm files`,
+		Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			return usageError{errors.New("a subcommand is required: prepare, restore, wait or files; to set up the agent, run: quorumd setup-kubeadm")}
+		},
+	}
+	cmd.AddCommand(a.kubeadmPrepareCommand(), a.kubeadmRestoreCommand(), a.kubeadmWaitCommand(), a.kubeadmFilesCommand())
+	return cmd
+}
+
+// controlPlaneFlags say where the manifest and the prepared restore are.
+type controlPlaneFlags struct{ manifest, dir string }
+
+func addControlPlaneFlags(cmd *cobra.Command) *controlPlaneFlags {
+	f := &controlPlaneFlags{}
+	manifestFlag(cmd, &f.manifest)
+	cmd.Flags().StringVar(&f.dir, "dir", controlplane.DefaultDir, "the directory of the prepared restore")
+	return f
+}
+
+func manifestFlag(cmd *cobra.Command, path *string) {
+	cmd.Flags().StringVar(path, "manifest", kubeadm.DefaultManifest, "where the manifest of etcd's static pod is while etcd runs")
+}
+
+// controlPlaneNode reads the configuration and etcd's manifest.
+func (a *app) controlPlaneNode(f *controlPlaneFlags) (n controlplane.Node, cfg config.Config, err error) {
+	if cfg, _, err = a.load(); err != nil {
+		return n, cfg, err
+	}
+	if !cfg.Etcd.HasOwner() {
+		return n, cfg, mistake("%s is missing, or is not for the etcd of kubeadm. On a node of the control plane, run: quorumd setup-kubeadm. For any other etcd, see: quorumd restore --help", config.Path(a.configPath, a.environ))
+	}
+	if f.dir == "" {
+		return n, cfg, mistake("--dir is empty: name a directory, such as %s", controlplane.DefaultDir)
+	}
+	if n, err = controlplane.ReadNode(f.manifest, cfg); err != nil {
+		return n, cfg, usageError{err}
+	}
+	return n, cfg, nil
+}
+
+func (a *app) kubeadmWaitCommand() *cobra.Command {
+	var timeout time.Duration
+	cmd := &cobra.Command{
+		Use:   "wait stopped|started|restored",
+		Short: "Wait until the control plane has stopped, has started, or serves the restored data",
+		Long: `Wait for the static pods, after you have moved their manifests:
+
+  stopped   etcd and kube-apiserver have ended on this node
+  started   this node's etcd serves, and its kube-apiserver accepts connections
+  restored  each member serves a client with the data that 'quorumd kubeadm prepare' has written
+
+The command exits with 0 only when it has seen that. It fails at once if a manifest is in the
+wrong directory, or if a member runs another cluster than the restored one.`,
+		Example: `  quorumd kubeadm wait stopped
+  quorumd kubeadm wait restored --timeout 20m`,
+		ValidArgs: []string{"stopped", "started", "restored"},
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) != 1 || cobra.OnlyValidArgs(cmd, args) != nil {
+				return errors.New("exactly one of stopped, started and restored is required")
+			}
+			return nil
+		},
+	}
+	flags := addControlPlaneFlags(cmd)
+	cmd.Flags().DurationVar(&timeout, "timeout", 5*time.Minute, "maximum time to wait")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if timeout <= 0 {
+			return mistake("--timeout must be positive, for example 5m")
+		}
+		node, _, err := a.controlPlaneNode(flags)
+		if err != nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeoutCause(cmd.Context(), timeout, fmt.Errorf("timed out after %s", timeout))
+		defer cancel()
+		var seen string
+		switch args[0] {
+		case "stopped":
+			seen, err = "The control plane has stopped on this node.", node.AwaitStopped(ctx, a.step)
+		case "started":
+			seen, err = "The control plane has started on this node.", node.AwaitStarted(ctx, a.step)
+		default:
+			seen, err = a.awaitRestored(ctx, node, flags.dir)
+		}
+		if err == nil {
+			_, err = fmt.Fprintln(a.ui.out, clean(seen))
+		}
+		return err
+	}
+	return cmd
+}
+
+func (a *app) kubeadmFilesCommand() *cobra.Command {
+	var manifest string
+	cmd := &cobra.Command{
+		Use:   "files",
+		Short: "List the files that you must keep besides the backups",
+		Long: `Print the files and directories that a new machine needs to replace this node, one on each line.
+No backup of etcd contains them. Without them, the certificates and tokens of the cluster are
+invalid, and encrypted Secrets are permanently lost.
+
+The list has the manifests, each file that their flags name, the directories of the CAs, the
+kubeconfigs, and the settings of the kubelet and of quorumd. It lacks what only these files
+name, such as the key of a KMS plugin.`,
+		Example: `  quorumd kubeadm files
+  (umask 077; quorumd kubeadm files | tar -czf /root/kubernetes-files.tar.gz -T -)`,
+		Args: cobra.NoArgs,
+	}
+	manifestFlag(cmd, &manifest)
+	cmd.RunE = func(*cobra.Command, []string) error {
+		paths, err := a.filesToKeep(manifest)
+		if err != nil {
+			return usageError{err}
+		}
+		for _, path := range paths {
+			if _, err := fmt.Fprintln(a.ui.out, clean(path)); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return cmd
+}
+
+func (a *app) filesToKeep(manifest string) ([]string, error) {
+	own := []string{filepath.Dir(config.DefaultPath), config.Path(a.configPath, a.environ)}
+	return controlplane.Files(manifest, append(own, controlplane.NodeFiles...)...)
+}
+
+// sayFilesToKeep tells the operator of a new node what its backups lack.
+func (a *app) sayFilesToKeep(manifest string) {
+	paths, err := a.filesToKeep(manifest)
+	if err != nil {
+		a.ui.say("warning: cannot list the files that you must keep besides the backups: %s", clean(err.Error()))
+		return
+	}
+	a.ui.say("The backups contain only etcd's data. To survive the loss of this machine, also keep a copy of these files elsewhere:")
+	for _, path := range paths {
+		a.ui.say("  %s", clean(path))
+	}
+	a.ui.say("To see how, run: quorumd docs kubernetes keep-the-files-of-kubernetes")
+}

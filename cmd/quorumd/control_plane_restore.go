@@ -1,0 +1,171 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/restore"
+	"github.com/quorumd/quorumd/cmd/quorumd/internal/controlplane"
+)
+
+func (a *app) kubeadmPrepareCommand() *cobra.Command {
+	o := restore.Options{Store: a.backupStore, Report: a.step}
+	var alone bool
+	cmd := &cobra.Command{
+		Use:   "prepare [SNAPSHOT]",
+		Short: "Choose the data of a restore, and write it to a directory for all nodes",
+		Long: `Write the data that you choose to /root/restore, together with the members, the id and the
+first revision of the new cluster. The command changes nothing else, and works while etcd runs.
+Run it on one node, and copy the directory to the others. It is valid for one restore, within a day.
+
+Choose the data with --latest, --time or --revision, or with SNAPSHOT. That is a name from
+'quorumd backup list', an s3:// URL, a file, or the data directory of a stopped member.
+
+The new cluster has the same voters as the old one. If most of their machines are lost, add
+--alone. This node then becomes the only member, and you add the others with 'kubeadm join'.
+
+If the data can lack writes of the chosen moment, the command still writes it, names these
+writes, and exits with 6.`,
+		Example: `  quorumd kubeadm prepare --latest
+  quorumd kubeadm prepare --time 10m
+  quorumd kubeadm prepare --alone snapshot.db`,
+		Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeFiles,
+	}
+	flags, moment := addControlPlaneFlags(cmd), addMomentFlags(cmd)
+	cmd.Flags().BoolVar(&alone, "alone", false, "make this node the only member, because the others are lost")
+	cmd.Flags().BoolVar(&o.NoChecksum, "no-checksum", false, "the file is a copy of etcd's database (member/snap/db), which has no checksum")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if o.Moment, err = moment.moment(); err != nil {
+			return err
+		}
+		if (o.Moment != nil) == (len(args) == 1) {
+			return mistake("either a snapshot or one of --latest, --time and --revision is required; to see what the store has, run: quorumd backup list")
+		}
+		if o.Moment == nil {
+			o.Snapshot = args[0]
+		}
+		o.Stdin, o.Progress = a.ui.in, a.ui.progress()
+		return a.prepareRestore(cmd.Context(), flags, o, alone)
+	}
+	return cmd
+}
+
+func (a *app) prepareRestore(ctx context.Context, flags *controlPlaneFlags, o restore.Options, alone bool) error {
+	node, cfg, err := a.controlPlaneNode(flags)
+	if err != nil {
+		return err
+	}
+	if err := controlplane.CheckUnused(flags.dir); err != nil {
+		return err
+	}
+	cfg.Etcd.DataDir = node.DataDir
+	seen, unread := a.unreadBeforeRestore(ctx, o)
+	data, err := restore.OpenSnapshot(ctx, cfg, o)
+	if err != nil {
+		return seen.withOtherNodes(err)
+	}
+	defer data.Close()
+	a.ui.sayRestored(data.Backup, len(data.Contents.Corrupt) > 0)
+	if o.Moment != nil {
+		a.ui.sayReplayed(data.Replayed)
+	} else {
+		a.sayLaterLog(ctx, data.Backup)
+	}
+	choice := controlplane.Choice{Path: data.Path, Contents: data.Contents, Cluster: data.Cluster, Above: a.storedRevision(ctx), Alone: alone}
+	p, err := node.Prepare(ctx, choice, flags.dir, time.Now())
+	if err != nil {
+		return err
+	}
+	if _, err := fmt.Fprintf(a.ui.out, "Prepared %s: the data of revision %d, for %s.\n", clean(flags.dir), p.DataRevision, clean(controlplane.Names(p.Members))); err != nil {
+		return err
+	}
+	if len(p.LeftOut) > 0 {
+		a.ui.say("The new cluster leaves out %s. Never start etcd there with its old data.", clean(controlplane.Names(p.LeftOut)))
+	}
+	if unread = errors.Join(data.Replayed.Unread.Err(), unread); unread != nil {
+		return fmt.Errorf("%w\nBefore you prepare the restore again, run: %s", unread, p.RemoveCommand())
+	}
+	if len(p.Members) > 1 {
+		a.ui.say("Copy that directory to the other nodes. It contains all Secrets.")
+	}
+	return nil
+}
+
+// storedRevision returns the highest revision that the backup store knows. An outage of the store must not
+// prevent the restore of a file, so it only warns.
+func (a *app) storedRevision(ctx context.Context) int64 {
+	if a.runningConfig().Backup.URL == "" {
+		return 0
+	}
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+	var history model.History
+	store, err := a.backupStore(ctx, "")
+	if err == nil {
+		history, err = store.History(ctx)
+	}
+	if err != nil {
+		a.ui.say("warning: the backup store cannot be read, so check this machine's clock, from which the new revision comes: %s", clean(err.Error()))
+	}
+	return history.HighestRevision()
+}
+
+func (a *app) kubeadmRestoreCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "restore",
+		Short: "Replace the data of this node's stopped etcd with the prepared data",
+		Long: `Replace the data of this node's etcd with that of 'quorumd kubeadm prepare'. Run the command on
+each node, after you have stopped the control plane on all of them.
+
+The command refuses while etcd or kube-apiserver runs on this node, while the kubelet has their
+manifests, and while the old cluster responds on another node. Nothing is deleted. The old data
+moves to a directory whose name ends in .archive. If the command is interrupted, run it again.
+
+The revisions of the new cluster are above those of the old one, so that the kubelets and the
+controllers read everything again.`,
+		Example: `  quorumd kubeadm restore`,
+		Args:    cobra.NoArgs,
+	}
+	flags := addControlPlaneFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		node, _, err := a.controlPlaneNode(flags)
+		if err != nil {
+			return err
+		}
+		p, err := controlplane.LoadPlan(flags.dir, time.Now())
+		if err != nil {
+			return err
+		}
+		r, err := node.Restore(cmd.Context(), p, a.step)
+		if err != nil {
+			return err
+		}
+		if r.Already {
+			a.ui.say("Nothing was changed, because this node has already taken this step.")
+		}
+		if r.Archive != "" {
+			a.ui.say("The old data is in %s.", clean(r.Archive))
+		}
+		_, err = fmt.Fprintf(a.ui.out, "%s has the data of revision %d, as the new cluster %s.\n", clean(node.DataDir), p.DataRevision, r.Cluster)
+		a.ui.say("When all nodes have come this far, start the control plane on each: %s", clean(node.StartCommand()))
+		return err
+	}
+	return cmd
+}
+
+// awaitRestored returns what it has seen when all members serve the restored data.
+func (a *app) awaitRestored(ctx context.Context, node controlplane.Node, dir string) (string, error) {
+	p, err := controlplane.LoadPlan(dir, time.Now())
+	if err != nil {
+		return "", err
+	}
+	cluster, err := p.Cluster()
+	return fmt.Sprintf("Restored: etcd on %s serves the data of revision %d, as the new cluster %s (prepared on %s).", controlplane.Names(p.Members), p.DataRevision, cluster, p.PreparedAt()),
+		cmp.Or(err, node.AwaitRestored(ctx, p, a.step))
+}
