@@ -67,6 +67,9 @@ stage() { # BINARY ROOT
 	for file in 10-quorumd-guard.conf 20-quorumd-stop.conf etcd-member.service sysusers-etcd.conf 55-quorumd.toml; do
 		install -D -m 0644 "units/$file" "$2/usr/share/quorumd/$file"
 	done
+	for file in kubeadm-drain kubeadm-uncordon; do
+		install -D -m 0755 "units/release/$file" "$2/usr/share/quorumd/$file"
+	done
 	install -D -m 0644 "$work/manual" "$2/usr/share/man/man8/quorumd.8.gz"
 	install -D -m 0644 "$work/catalog" "$2/usr/lib/systemd/catalog/quorumd.catalog"
 	install -D -m 0644 "$work/bash" "$2/usr/share/bash-completion/completions/quorumd"
