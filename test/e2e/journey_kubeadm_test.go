@@ -48,9 +48,9 @@ func TestJourneyWithKubeadm(t *testing.T) {
 
 	t.Log("step: restore")
 	const secret = "/registry/secrets/shop/password"
-	c.exportLatest(c.put(secret, "right"))
+	c.prepareLatest(c.put(secret, "right"))
 	newest := c.put(secret, "wrong")
-	c.restoreExported()
+	c.restorePrepared()
 	c.mustHave(secret, map[string]string{secret: "right"})
 	c.check(writer)
 	if later := c.put("/registry/namespaces/later", ""); later <= newest {
@@ -63,7 +63,7 @@ func TestJourneyWithKubeadm(t *testing.T) {
 // restartUnderLock checks that a member has a new process, and that no agent then counts it as unstable.
 func (c controlPlane) restartUnderLock(m *plainMachine) {
 	before := m.run("pgrep -x etcd")
-	c.types(m, "kubeadm certs renew all", "kubeadm certs renew all", "")
+	c.restartPods(m, "kubeadm certs renew all", "")
 	if after := m.run("pgrep -x etcd"); after == before {
 		c.t.Fatalf("etcd still has the process %s", before)
 	}
@@ -80,7 +80,7 @@ apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 kubernetesVersion: v1.34.3
 encryptionAlgorithm: ECDSA-P256
-etcd: {local: {extraArgs: [{name: initial-cluster, value: "%[3]s"}]}}
+etcd: {local: {dataDir: ` + ownDataDir + `, extraArgs: [{name: initial-cluster, value: "%[3]s"}]}}
 `
 
 // startKubeadmMembers starts all members at once, because kubeadm needs an API server to let one join. Each host has
@@ -94,7 +94,7 @@ func startKubeadmMembers(t *testing.T) controlPlane {
 	if err := errors.Join(errKubeadm, errAgent, errUnit); err != nil {
 		t.Fatal(err)
 	}
-	c := bootControlPlane(t, "/root", func(h *systemdlab.Host, _ netip.Addr) error {
+	c := bootControlPlane(t, "/root", 3, func(h *systemdlab.Host, _ netip.Addr) error {
 		h.Bind(strings.TrimSpace(string(program)), "/usr/local/bin/kubeadm")
 		h.Bind(agent, "/opt/bin/quorumd")
 		return h.WriteFile(unitDir+"/"+agentUnit, unit, 0o644)

@@ -7,7 +7,7 @@ import "testing"
 // TestKubeadmAccess tries the column of docs/security.md for kubeadm. The application has the certificate of kube-apiserver.
 func TestKubeadmAccess(t *testing.T) {
 	cells := accessCells(t, kubeadmColumn)
-	c := newControlPlane(t)
+	c := newControlPlane(t, "/var/lib/etcd")
 	for _, m := range c.all[1:] {
 		c.join(m)
 	}

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// TestKubeadm types docs/kubernetes.md next to the etcd of a real kubeadm, with a real kube-apiserver.
+// TestKubeadm types docs/kubernetes.md on three nodes of a real kubeadm, with a real kube-apiserver.
 func TestKubeadm(t *testing.T) {
-	c := newControlPlane(t)
+	c := newControlPlane(t, ownDataDir)
 	for _, step := range []struct {
 		name string
 		run  func()
@@ -92,9 +92,11 @@ func (c controlPlane) rebootAll() {
 	boots := map[*plainMachine]string{}
 	for _, m := range c.all {
 		boots[m] = m.BootID()
-		for _, text := range []string{"10-drain <<", "10-uncordon <<", "strategy: lock"} {
-			c.types(m, text)
+		if m != first {
+			kubeadm(m, "init phase kubeconfig kubelet") // a real kubelet gets this file when it joins
 		}
+		c.types(m, "kubeadm-drain")
+		c.types(m, "strategy: lock")
 	}
 
 	c.t.Log("a drain fails, and is undone")
@@ -121,7 +123,7 @@ func (c controlPlane) renewCertificates() {
 	m := c.all[0]
 	const serial = "sha256sum </etc/kubernetes/pki/etcd/peer.crt; pgrep -x etcd"
 	before := strings.Split(m.run(serial), "\n")
-	c.types(m, "kubeadm certs renew all")
+	c.restartPods(m)
 	if after := strings.Split(m.run(serial), "\n"); after[0] == before[0] || after[1] == before[1] {
 		c.t.Errorf("the certificate and the process were %q, and are %q; want new ones", before, after)
 	}
@@ -153,9 +155,9 @@ func (c controlPlane) undelete() {
 
 func (c controlPlane) restore() {
 	first := c.all[0]
-	c.exportLatest(c.revision("kept"))
+	c.prepareLatest(c.revision("kept"))
 	newest := c.revision("lost")
-	c.restoreExported()
+	c.restorePrepared()
 	first.await("kubectl get configmap kept")
 	first.refuses("kubectl get configmap lost", "not found")
 	later := c.revision("later")
@@ -163,7 +165,7 @@ func (c controlPlane) restore() {
 		c.t.Errorf("the revision has gone back from %d to %d", newest, later)
 	}
 	c.awaitHealthy()
-	c.types(c.awaitLog(later), "backup export", "restore.db", "again.db")
+	c.types(c.awaitLog(later), prepareStep, "--latest", "--latest --dir /root/again")
 }
 
 func (c controlPlane) leave() {
@@ -180,7 +182,7 @@ func (c controlPlane) leave() {
 func (c controlPlane) replaceLost() {
 	first, lost := c.all[0], c.all[2]
 	id := first.run("quorumd status | awk '$1 == \"cp-3\" {print $4}'")
-	lost.run("rm /etc/kubernetes/manifests/*; while pidof etcd; do sleep 1; done; rm -r /var/lib/etcd/member")
+	lost.run("rm /etc/kubernetes/manifests/*; while pidof etcd; do sleep 1; done; rm -r /etc/kubernetes/kubelet.conf " + ownDataDir + "/member")
 	// etcd drops a request that it has sent to a leader that is gone.
 	first.await("quorumd status | grep '^etcd AT RISK.*cp-3'; quorumd status | grep '^cp-[12] .* healthy *yes'")
 	c.types(first, "member remove ID", "remove ID", "remove "+id)

@@ -1,13 +1,12 @@
 // Command staticpods stands in for the kubelet on the hosts of the lab. The real one exits there, because it cannot change
 // the settings of the kernel, which the hosts share with this machine.
-// It runs the command of each manifest in /etc/kubernetes/manifests as a plain process. Like the kubelet, it
-// restarts a process that ends or whose manifest changes, and stops one whose manifest is gone.
+// It runs the commands of the pods etcd and kube-apiserver in /etc/kubernetes/manifests as plain processes. Like the kubelet,
+// it ignores the names of the files, restarts a process that ends or whose manifest changes, and stops one whose manifest is gone.
 package main
 
 import (
 	"bytes"
 	"context"
-	"errors"
 	"log"
 	"os"
 	"os/exec"
@@ -27,7 +26,7 @@ func main() {
 	for _, name := range []string{"etcd", "kube-apiserver"} {
 		pods.Go(func() {
 			for pause(ctx) {
-				if err := run(ctx, filepath.Join("/etc/kubernetes/manifests", name+".yaml")); err != nil && !errors.Is(err, os.ErrNotExist) {
+				if err := run(ctx, name); err != nil {
 					log.Printf("%s: %v", name, err)
 				}
 			}
@@ -36,29 +35,38 @@ func main() {
 	pods.Wait()
 }
 
-// run runs the pod of a manifest until it ends, or until the manifest changes.
-func run(ctx context.Context, manifest string) error {
-	text, err := os.ReadFile(manifest)
-	if err != nil {
-		return err
+// find returns the first manifest of a pod, and its command. Both are nil if there is none.
+func find(name string) (text []byte, argv []string) {
+	paths, _ := filepath.Glob("/etc/kubernetes/manifests/[^.]*") // the pattern is valid
+	for _, path := range paths {
+		var pod struct {
+			Metadata struct{ Name string }
+			Spec     struct{ Containers []struct{ Command []string } }
+		}
+		text, _ := os.ReadFile(path) // a file that is gone has no pod
+		if yaml.Unmarshal(text, &pod) == nil && pod.Metadata.Name == name && len(pod.Spec.Containers) > 0 {
+			return text, pod.Spec.Containers[0].Command
+		}
 	}
-	var pod struct {
-		Spec struct{ Containers []struct{ Command []string } }
-	}
-	if err := yaml.Unmarshal(text, &pod); err != nil || len(pod.Spec.Containers) == 0 {
-		return errors.Join(errors.New("invalid manifest"), err)
+	return nil, nil
+}
+
+// run runs a pod until it ends, or until its manifest changes.
+func run(ctx context.Context, name string) error {
+	text, argv := find(name)
+	if len(argv) == 0 {
+		return nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
 		defer cancel()
 		for pause(ctx) {
-			if now, _ := os.ReadFile(manifest); !bytes.Equal(now, text) { // a missing file is a change
+			if now, _ := find(name); !bytes.Equal(now, text) { // a missing file is a change
 				return
 			}
 		}
 	}()
-	argv := pod.Spec.Containers[0].Command
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Stderr, cmd.WaitDelay = os.Stderr, 5*time.Second
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
