@@ -31,6 +31,9 @@ func TestFiles(t *testing.T) {
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("wanted (-) and listed (+) files differ:\n%s", d)
 	}
+	write(t, at("k/manifests/kube-apiserver.yaml"), "spec: [")
+	_, err = Files(at("k/manifests/etcd.yaml"))
+	wantError(t, err, "kube-apiserver.yaml")
 	_, err = Files(at("none/manifests/etcd.yaml"))
 	wantError(t, err, "name etcd's manifest with --manifest")
 }

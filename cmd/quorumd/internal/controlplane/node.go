@@ -99,12 +99,14 @@ func readEtcdPod(manifest string) (etcdPod, error) {
 }
 
 // manifestsOf returns the manifests in a directory that have a container with a name. Like the kubelet, it
-// reads each file whose name does not begin with a dot, and ignores those that it cannot read.
+// reads each file whose name does not begin with a dot. A file with kubeadm's name for that container counts even
+// if quorumd cannot read it, because the kubelet possibly can.
 func manifestsOf(container, dir string) (paths []string) {
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
-		if _, err := kubeadm.ReadContainer(path, container); err == nil && !strings.HasPrefix(e.Name(), ".") {
+		_, err := kubeadm.ReadContainer(path, container)
+		if hasIt := err == nil || e.Name() == container+".yaml"; hasIt && !strings.HasPrefix(e.Name(), ".") {
 			paths = append(paths, path)
 		}
 	}
