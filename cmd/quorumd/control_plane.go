@@ -136,9 +136,8 @@ invalid, and encrypted Secrets are permanently lost.
 
 The list has the manifests, each file that their flags name, the directories of the CAs, the
 kubeconfigs, and the settings of the kubelet and of quorumd. It lacks what only these files
-name, such as the key of a KMS plugin.`,
-		Example: `  quorumd kubeadm files
-  (umask 077; quorumd kubeadm files | tar -czf /root/kubernetes-files.tar.gz -T -)`,
+name, such as the key of a KMS plugin. docs/kubernetes.md shows how to pack and use them.`,
+		Example: `  quorumd kubeadm files`,
 		Args: cobra.NoArgs,
 	}
 	manifestFlag(cmd, &manifest)

@@ -32,4 +32,5 @@ const whichRepair = `Which command fits?
   One member is bad, and the cluster works.                    quorumd rejoin
   On AWS, the quorum is lost; keep the newest data left.       quorumd recover
   You choose the data, or the quorum is lost outside AWS.      quorumd restore
+  You choose the data, and kubeadm runs etcd.                  quorumd kubeadm
   You want an empty cluster.                                   quorumd bootstrap --fresh`
