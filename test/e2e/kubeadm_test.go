@@ -171,6 +171,8 @@ func (c controlPlane) restore() {
 func (c controlPlane) leave() {
 	leaving := c.all[2]
 	leaving.run("ip route add default via " + c.all[0].Addr().String()) // without an API server on the node, kubeadm finds its address by this route
+	// Without this file, kubeadm would take the host's name for the node's.
+	kubeadm(leaving, "init phase kubeconfig kubelet")
 	c.types(leaving, "a node leaves")
 	c.types(leaving, "kubeadm reset", "kubeadm reset", "kubeadm reset phase remove-etcd-member; rm /etc/kubernetes/manifests/*")
 	c.all = c.all[:2]
