@@ -138,7 +138,7 @@ The list has the manifests, each file that their flags name, the directories of 
 kubeconfigs, and the settings of the kubelet and of quorumd. It lacks what only these files
 name, such as the key of a KMS plugin. docs/kubernetes.md shows how to pack and use them.`,
 		Example: `  quorumd kubeadm files`,
-		Args: cobra.NoArgs,
+		Args:    cobra.NoArgs,
 	}
 	manifestFlag(cmd, &manifest)
 	cmd.RunE = func(*cobra.Command, []string) error {
