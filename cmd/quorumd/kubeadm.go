@@ -71,6 +71,7 @@ changes a quorumd.yaml that you have written yourself.`,
 		if err := restartAgent(cmd.Context()); err != nil {
 			return fmt.Errorf("%w; install quorumd's package, and repeat this command as root", err)
 		}
+		a.sayFilesToKeep(manifest)
 		return a.awaitAdoption(cmd.Context())
 	}
 	return cmd

@@ -32,7 +32,7 @@ type manifest struct {
 }
 
 type container struct {
-	Name          string
+	Name, Image   string
 	Command, Args []string
 	WorkingDir    string `yaml:"workingDir"`
 	Env           []struct {
