@@ -68,8 +68,8 @@ func TestJourneyWithKubeadm(t *testing.T) {
 
 // moveData changes a manifest, and follows the advice that another node then gives.
 func (c controlPlane) moveData(m *plainMachine) {
-	m.run(`mv /etc/kubernetes/manifests/etcd.yaml /root; while pidof etcd; do sleep 1; done; mv /var/lib/etcd /var/lib/moved
-		sed -i 's|/var/lib/etcd$|/var/lib/moved|' /root/etcd.yaml; mv /root/etcd.yaml /etc/kubernetes/manifests`)
+	m.run(`mv /etc/kubernetes/manifests/etcd.yaml /root; while pidof etcd; do sleep 1; done; mv ` + ownDataDir + ` /var/lib/moved
+		sed -i 's|` + ownDataDir + `$|/var/lib/moved|' /root/etcd.yaml; mv /root/etcd.yaml /etc/kubernetes/manifests`)
 	o := operator{t: c.t, ctx: c.t.Context(), host: func(node string) *systemdlab.Host {
 		return c.all[slices.IndexFunc(c.all, func(m *plainMachine) bool { return m.Name() == node })].Host
 	}}
