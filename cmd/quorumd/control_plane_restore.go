@@ -66,7 +66,7 @@ func (a *app) prepareRestore(ctx context.Context, flags *controlPlaneFlags, o re
 	}
 	cfg.Etcd.DataDir = node.DataDir
 	seen, unread := a.unreadBeforeRestore(ctx, o)
-	data, err := restore.OpenSnapshot(ctx, cfg, o)
+	data, err := restore.OpenSnapshot(ctx, cfg, "quorumd kubeadm prepare -", o)
 	if err != nil {
 		return seen.withOtherNodes(err)
 	}
