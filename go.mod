@@ -57,6 +57,8 @@ require (
 	go.uber.org/zap v1.27.1
 	// The configuration. The YAML organization maintains it; it has a strict mode and line numbers.
 	go.yaml.in/yaml/v3 v3.0.6
+	// The SSH client of test/machine. etcd needs this module, too.
+	golang.org/x/crypto v0.58.0
 	// The rules for proxies, and the messages of the name server in test/world/clients. gRPC needs this
 	// module, too.
 	golang.org/x/net v0.61.0
@@ -103,7 +105,6 @@ require (
 	go.opentelemetry.io/otel/metric v1.45.0 // indirect
 	go.opentelemetry.io/otel/trace v1.45.0 // indirect
 	go.uber.org/multierr v1.11.0 // indirect
-	golang.org/x/crypto v0.58.0 // indirect
 	golang.org/x/exp/typeparams v0.0.0-20231108232855-2478ac86f678 // indirect
 	golang.org/x/mod v0.41.0 // indirect
 	golang.org/x/text v0.43.0 // indirect
