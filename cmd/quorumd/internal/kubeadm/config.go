@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
@@ -23,17 +22,25 @@ func Config(manifest string, now time.Time) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	text, c, err := p.config(manifest)
+	if err != nil {
+		return nil, err
+	}
+	return text, cmp.Or(clientFiles(c.Etcd).check(now), peerFiles(c.Etcd).check(now))
+}
+
+// config returns a new quorumd.yaml for the pod, as text and parsed.
+func (p pod) config(manifest string) ([]byte, config.Config, error) {
 	w := writer{pod: p}
 	w.write(manifest)
 	if w.problem != nil {
-		return nil, fmt.Errorf("%s: %w", manifest, w.problem)
+		return nil, config.Config{}, fmt.Errorf("%s: %w", manifest, w.problem)
 	}
 	c, _, err := config.Parse("", w.text, nil)
 	if errs := (config.Errors{}); errors.As(err, &errs) {
-		return nil, fmt.Errorf("%s has a value that quorumd cannot use for %s: %s", manifest, errs[0].Key, errs[0].Problem)
+		return nil, c, fmt.Errorf("%s has a value that quorumd cannot use for %s: %s", manifest, errs[0].Key, errs[0].Problem)
 	}
-	e := c.Etcd
-	return w.text, cmp.Or(checkFiles(e.CAFile, e.CertFile, e.KeyFile, now), checkFiles(e.PeerCAFile, e.PeerCertFile, e.PeerKeyFile, now))
+	return w.text, c, err
 }
 
 // writer collects the lines of the file, and the first problem.
@@ -60,7 +67,8 @@ func (w *writer) write(manifest string) {
 	if client.Hostname() != peer.Hostname() {
 		node += " client=" + client.Hostname()
 	}
-	w.line("# quorumd setup-kubeadm has written this file from %s.", strconv.Quote(manifest))
+	w.line("%s", originOf(manifest))
+	w.line("# Keep that line, so that the agent notices when the manifest changes.")
 	w.line("# After a change, run: systemctl restart quorumd")
 	w.line("cluster: kubernetes\nplatform:\n  kind: static")
 	w.line("  nodes: [%q] # only this node; the others come from etcd's member list", node)
@@ -89,7 +97,7 @@ func (w *writer) write(manifest string) {
 // nodeName returns the member's name, which kubeadm takes from the node. A name like that of an EC2
 // instance gets a prefix, because the platform static refuses it.
 func (w *writer) nodeName() string {
-	name := w.required("name")
+	name := w.known("name", w.required("name"))
 	if model.InstanceID(name).Valid() {
 		return "node-" + name
 	}
@@ -104,12 +112,19 @@ func (w *writer) required(option string) string {
 	return value
 }
 
+func (w *writer) known(option, value string) string {
+	if isUnknown(value) {
+		w.fail("etcd's option --%s has %.200s, which %s", option, value, needsVariable)
+	}
+	return value
+}
+
 // url returns the first URL of an option.
 func (w *writer) url(option string) *url.URL {
 	first, _, _ := strings.Cut(w.required(option), ",")
-	u, err := url.Parse(strings.TrimSpace(first))
+	u, err := url.Parse(strings.TrimSpace(w.known(option, first)))
 	if err != nil || u.Hostname() == "" || u.Port() == "" {
-		w.fail("etcd's option --%s has %q, but must have a URL with a host and a port", option, first)
+		w.fail("etcd's option --%s has %.200q, but must have a URL with a host and a port", option, first)
 		return &url.URL{}
 	}
 	return u
@@ -117,10 +132,10 @@ func (w *writer) url(option string) *url.URL {
 
 // path writes a key with the path on the host.
 func (w *writer) path(key, option string) {
-	inside := w.required(option)
-	path, mounted := w.onHost(inside)
-	if !mounted {
-		w.fail("etcd's option --%s has %s, which is on no volume of the type hostPath, so the agent cannot read it", option, inside)
+	inside := w.known(option, w.required(option))
+	path, err := w.locate(inside)
+	if err != nil {
+		w.fail("etcd's option --%s has %.200s, which %w", option, inside, err)
 	}
 	w.line("  %s: %q", key, path)
 }
