@@ -63,6 +63,14 @@ func (a application) put(key, value string) int64 {
 	return a.do(clientv3.OpPut(key, value)).Put().Header.Revision
 }
 
+// mustRead checks the value of a key.
+func (a application) mustRead(key, want string) {
+	a.g.t.Helper()
+	if got := a.do(clientv3.OpGet(key)).Get().Kvs; len(got) != 1 || string(got[0].Value) != want {
+		a.g.t.Fatalf("a client reads %.100s for %s, want %.100q", fmt.Sprint(got), key, want)
+	}
+}
+
 // identity returns the ids of the cluster and of the member.
 func (a application) identity() string {
 	a.g.t.Helper()
@@ -76,10 +84,10 @@ func (a application) survives(prefix string, disturb func()) {
 	a.g.t.Helper()
 	before := a.identity()
 	writer := fleetcheck.StartWriter(fleetcheck.WriterConfig{Endpoints: func() []string { return []string{endpoint} },
-		Client: a.connect, Prefix: prefix, Pause: time.Second, Timeout: requestLimit})
+		Client: a.connect, Prefix: prefix, Pause: 5 * time.Second, Timeout: requestLimit})
 	defer writer.Stop()
 	a.g.until("some writes", func(context.Context) error {
-		if n := writer.Acked(); n < 5 {
+		if n := writer.Acked(); n < 3 {
 			return fmt.Errorf("etcd has acknowledged only %d", n)
 		}
 		return nil

@@ -25,8 +25,8 @@ func (g *guest) addCopies(paths ...string) {
 func (g *guest) packFiles() {
 	g.t.Helper()
 	g.addCopies(g.released("quorumd_*.deb"))
+	g.must(os.RemoveAll(g.path("srv.img")))
 	g.onHost("mkfs.ext4", "-q", "-O", "^has_journal", "-d", g.path("srv"), g.path("srv.img"), "2G")
-	g.must(os.RemoveAll(g.path("srv")))
 }
 
 // etcdProgram returns the path of etcd, etcdctl or etcdutl on the host.

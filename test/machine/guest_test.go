@@ -53,11 +53,16 @@ func newGuest(t *testing.T) *guest {
 	}
 	g := &guest{t: t, dir: t.TempDir(), uuid: "11111111-2222-4333-8444-555555555555"}
 	g.addLink()
-	g.onHost("qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", filepath.Join(*guestDir, "root.img"), g.path("root.qcow2"))
+	g.replaceDisk()
 	g.must(os.Mkdir(g.path("srv"), 0o755))
 	g.createKey()
 	t.Cleanup(g.finish)
 	return g
+}
+
+// replaceDisk gives the guest a root file system that has never booted.
+func (g *guest) replaceDisk() {
+	g.onHost("qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", filepath.Join(*guestDir, "root.img"), g.path("root.qcow2"))
 }
 
 func (g *guest) path(name string) string { return filepath.Join(g.dir, name) }

@@ -78,8 +78,10 @@ func (m *ownMachine) rebootUnderLock() {
 }
 
 func (m *ownMachine) losePower() {
+	m.app.put("last", "just before the cut")
 	m.cutPower()
 	m.boot()
+	m.app.mustRead("last", "just before the cut")
 	m.awaitHealthy()
 	m.show("quorumd backup now; quorumd backup verify")
 }

@@ -21,8 +21,7 @@ import (
 	"github.com/quorumd/quorumd/test/kit/result"
 )
 
-// pollEvery is long, because each command takes the guest's only processor from etcd and the agent.
-const pollEvery = 3 * time.Second
+const pollEvery = time.Second
 
 // createKey creates the key with which root logs in.
 func (g *guest) createKey() {
@@ -106,13 +105,14 @@ func (g *guest) show(script string) string {
 // await repeats a script until it succeeds with an output that matches a pattern, and returns that output.
 func (g *guest) await(script, pattern string) (out string) {
 	g.t.Helper()
-	want := regexp.MustCompile(pattern)
+	want, pause := regexp.MustCompile(pattern), ""
 	g.until(script+" to print "+pattern, func(context.Context) (err error) {
 		ctx, cancel := g.patient() // the end of the wait must not close the connection
 		defer cancel()
-		if out, err = g.try(ctx, script); err == nil && !want.MatchString(out) {
+		if out, err = g.try(ctx, pause+script); err == nil && !want.MatchString(out) {
 			err = errors.New(out)
 		}
+		pause = "sleep 4\n" // by the guest's clock, because a slow guest would do nothing but this script
 		return err
 	})
 	g.t.Logf("# %s\n%s", script, out)
