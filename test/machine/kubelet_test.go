@@ -130,7 +130,7 @@ func (n *node) replaceBoard() {
 	n.await(status, `\Aetcd OK|waits for an operator`)
 	n.expect(n.show("quorumd backup now"), "snapshots/")
 	n.awaitLog(revision)
-	n.await("quorumd lock status", "0 held")
+	n.await("quorumd lock status", "slots 1, free")
 }
 
 // replaceMachine follows "Replace a lost single node" with an empty disk.

@@ -74,7 +74,7 @@ func (m *ownMachine) rebootUnderLock() {
 	m.awaitHealthy()
 	m.expect(m.show("quorumd lock status"), `(?s)1 held.*etcd-a +operator.*new kernel`)
 	m.show(m.block("reboots.md", "quorumd lock release"))
-	m.await("quorumd lock status", "0 held")
+	m.await("quorumd lock status", "slots 1, free")
 }
 
 func (m *ownMachine) losePower() {
