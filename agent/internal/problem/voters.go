@@ -52,7 +52,7 @@ var (
 	FindMachine       = decide("Check that the machine of {node} runs. If it has none, remove the member, with the steps in", explain+"MemberUnhealthy")
 	VoterNeverStarted = VoterSilent.or("{node} has never started[ at the peer URL {name}, with which it was added]",
 		decide("Start its etcd at that URL. If the URL is wrong, or the member has no machine, run 'etcdctl member remove {id}'. For details, run", explain+"MemberUnhealthy"))
-	VoterWithoutTLS   = VoterSilent.or("{node} has an agent with which no TLS connection is possible",
+	VoterWithoutTLS = VoterSilent.or("{node} has an agent with which no TLS connection is possible",
 		decide("Check the certificates and the clocks of {this node} and of {node}. Run on both", doctor))
 	OnlyAgentRuns = VoterSilent.or("{node} runs, but its etcd does not respond",
 		wait("Wait, because the agent on {node} starts etcd, or joins again").withOwner(wait("Wait, because etcd's owner starts etcd on {node}")))
