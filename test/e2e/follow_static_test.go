@@ -200,7 +200,8 @@ func (s staticStep) cannotCompare() {
 var compactionFirst = regexp.MustCompile(`\((ETCDCTL_.* etcdctl compaction \d+)\)`)
 
 func (s staticStep) fullDatabase() {
-	s.c.run("for i in $(seq 14); do " + writeMegabyte + "; done")
+	// Small values stop just above 80 % of the quota, and leave few free pages.
+	s.c.run(`until [ "$(etcdctl endpoint status -w fields | awk '$1 == "\"DBSize\"" {print $3}')" -gt 13600000 ]; do yes | head -c 100000 | etcdctl put filling; done`)
 	s.expect(s.follow(s.a.Host, model.CmdTop, "% of its quota"), "filling")
 	s.c.refuses("while true; do "+writeMegabyte+"; done", "database space exceeded")
 	s.awaitOnAll(model.CmdDefragAll, "is full")
