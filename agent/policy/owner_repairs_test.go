@@ -61,6 +61,10 @@ var lackedRepairs = map[string]struct {
 }{
 	"remove a learner that never starts": {"RemoveMember", "the learner 4 at https://4:2380 does not become a voter", "ETCDCTL_ENDPOINTS=.* etcdctl member remove 4$", "",
 		func(s *scene) { s.addLearner("") }},
+	"remove it on a node of kubeadm, which has no etcdctl": {"", "the learner 4", `: ETCDCTL_ENDPOINTS=\S+ quorumd kubeadm etcdctl member remove 4$`, "", func(s *scene) {
+		s.addLearner("")
+		s.cfg.Access, s.view.Manifest = model.EtcdAccess{CAFile: "ca.crt"}, model.Observed(model.Manifest{Path: "etcd.yaml"}, s.view.Now)
+	}},
 	"promote a learner": {"Promote", "the learner 4", "etcdctl member remove 4$", "", func(s *scene) {
 		s.addLearner("i-4")
 		s.view.Health[4] = model.Observed(model.Health{Member: 4, Cluster: 9, Learner: true, Applied: 1}, s.view.Now)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,7 @@ import (
 func (a *app) kubeadmCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "kubeadm",
-		Short: "Restore the etcd of kubeadm, and list the files that a new machine needs",
+		Short: "Restore the etcd of kubeadm, list the files that a new machine needs, or run etcdctl",
 		Long: `These commands are for a node on which 'quorumd setup-kubeadm' has run. They take etcd's name,
 URLs and directory from its manifest. None of them stops or starts a pod. You do that by moving
 the manifests to /etc/kubernetes/stopped, and back.
@@ -35,10 +36,10 @@ docs/kubernetes.md has the whole commands, and the steps for a new machine.`,
   quorumd kubeadm files`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usageError{errors.New("a subcommand is required: prepare, restore, wait or files; to set up the agent, run: quorumd setup-kubeadm")}
+			return usageError{errors.New("a subcommand is required: prepare, restore, wait, files or etcdctl; to set up the agent, run: quorumd setup-kubeadm")}
 		},
 	}
-	cmd.AddCommand(a.kubeadmPrepareCommand(), a.kubeadmRestoreCommand(), a.kubeadmWaitCommand(), a.kubeadmFilesCommand())
+	cmd.AddCommand(a.kubeadmPrepareCommand(), a.kubeadmRestoreCommand(), a.kubeadmWaitCommand(), a.kubeadmFilesCommand(), a.kubeadmEtcdctlCommand())
 	return cmd
 }
 
@@ -53,7 +54,12 @@ func addControlPlaneFlags(cmd *cobra.Command) *controlPlaneFlags {
 }
 
 func manifestFlag(cmd *cobra.Command, path *string) {
-	cmd.Flags().StringVar(path, "manifest", kubeadm.DefaultManifest, "where the manifest of etcd's static pod is while etcd runs")
+	cmd.Flags().StringVar(path, "manifest", "", "where the manifest of etcd's static pod is while etcd runs (default: the one that setup-kubeadm has read)")
+}
+
+// manifestPath returns the value of the flag --manifest, or its default.
+func (a *app) manifestPath(flag string) string {
+	return cmp.Or(flag, a.sourceManifest(), kubeadm.DefaultManifest)
 }
 
 // controlPlaneNode reads the configuration and etcd's manifest.
@@ -67,7 +73,7 @@ func (a *app) controlPlaneNode(f *controlPlaneFlags) (n controlplane.Node, cfg c
 	if f.dir == "" {
 		return n, cfg, mistake("--dir is empty: name a directory, such as %s", controlplane.DefaultDir)
 	}
-	if n, err = controlplane.ReadNode(f.manifest, cfg); err != nil {
+	if n, err = controlplane.ReadNode(a.manifestPath(f.manifest), cfg); err != nil {
 		return n, cfg, usageError{err}
 	}
 	return n, cfg, nil
@@ -158,7 +164,7 @@ name, such as the key of a KMS plugin. docs/kubernetes.md shows how to pack and 
 
 func (a *app) filesToKeep(manifest string) ([]string, error) {
 	own := []string{filepath.Dir(config.DefaultPath), config.Path(a.configPath, a.environ)}
-	return controlplane.Files(manifest, append(own, controlplane.NodeFiles...)...)
+	return controlplane.Files(a.manifestPath(manifest), append(own, controlplane.NodeFiles...)...)
 }
 
 // sayFilesToKeep tells the operator of a new node what its backups lack.

@@ -50,7 +50,7 @@ Exit codes:
 		if output.value == "json" {
 			err = a.ui.json(r)
 		} else {
-			err = a.ui.verifyResult(r, s.Cluster)
+			err = a.ui.verifyResult(r, s.Cluster, a.etcdctl())
 		}
 		return errors.Join(err, r.exit())
 	}
@@ -167,7 +167,7 @@ var dataWords = map[model.DataState]string{
 	model.DataUnknown:  "not confirmed by a majority",
 }
 
-func (u *ui) verifyResult(r verifyResult, c peer.Cluster) error {
+func (u *ui) verifyResult(r verifyResult, c peer.Cluster, etcdctl string) error {
 	if r.differs() {
 		u.removedVoters(r)
 		u.headline(c) // the table below names each voter
@@ -180,7 +180,7 @@ func (u *ui) verifyResult(r verifyResult, c peer.Cluster) error {
 	for _, v := range r.Voters {
 		rows = append(rows, []string{v.Instance, v.Member.String(), dataWords[v.Data]})
 		if v.Data == model.DataDisputed && !v.Removed {
-			saves = append(saves, shell.Command("etcdctl --endpoints", v.ClientURL, "snapshot", "save", "copy-"+v.Member.String()+".db"))
+			saves = append(saves, shell.Command(etcdctl+" --endpoints", v.ClientURL, "snapshot", "save", "copy-"+v.Member.String()+".db"))
 		}
 	}
 	if err := table(u.out, []string{"NODE", "MEMBER", "DATA"}, rows); err != nil {

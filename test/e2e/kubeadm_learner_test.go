@@ -16,7 +16,7 @@ func TestLearnerOfFailedJoin(t *testing.T) {
 	t.Parallel()
 	m := startKubeadmMembers(t).all[0]
 	m.run("for i in $(seq 60); do quorumd setup-kubeadm && exit; sleep 2; done; exit 1")
-	m.run("cd /etc/kubernetes/pki/etcd; for i in $(seq 60); do etcdctl --cacert ca.crt --cert peer.crt --key peer.key --endpoints https://127.0.0.1:2379 " +
+	m.run("for i in $(seq 60); do quorumd kubeadm etcdctl " +
 		"member add failed --learner --peer-urls https://127.0.0.9:2390 && exit; sleep 2; done; exit 1") // etcd refuses it until all voters have been connected for a while
 	within := model.DefaultConfig().LearnerTimeout
 	ctx, cancel := context.WithTimeoutCause(t.Context(), within, result.NotWithin(within))

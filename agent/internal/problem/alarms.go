@@ -5,7 +5,7 @@ import "github.com/quorumd/quorumd/agent/internal/say"
 // The voters have different data.
 var (
 	DataDiffers = warning("DataDiffers", Fails, wrongData, "{text}[ ({error})]", nextStepInStatus).
-			withOwner("Run `quorumd verify`, which shows the state of each copy. If a majority agrees, replace the member whose data is wrong. If none does, remove no member yet: save each copy with `etcdctl --endpoints URL snapshot save FILE`, and choose the copy to keep. `quorumd explain EtcdHasOwner` has the steps to replace a member, and to restore a snapshot.")
+			withOwner("Run `quorumd verify`, which shows the state of each copy. If a majority agrees, replace the member whose data is wrong. If none does, remove no member yet: save each copy with `quorumd kubeadm etcdctl --endpoints URL snapshot save FILE`, and choose the copy to keep. `quorumd explain EtcdHasOwner` has the steps to replace a member, and to restore a snapshot.")
 	CheckLastCopy   = decide("Check that {node} runs, because its copy can be the right one. If it is lost, continue with another copy, with the steps in", explain+"DataDiffers")
 	ChooseCopy      = decide("Remove no member. Save each copy with etcdctl snapshot save, and then choose one, with the steps in", explain+"DataDiffers")
 	NoRightData     = decide("No voter with the right data is left. Restore a backup, with the steps in", explain+"DataDiffers")
@@ -66,7 +66,7 @@ var (
 	FillsWithHistory = NearQuota.or(nearQuota+"[; most of it is history]",
 		decide("Stop the client that rewrites keys, and then compact the history ({command}). To see which keys, first run", top))
 	NoSpaceAlarm = warning("NoSpaceAlarm", 0, databaseFull, "the database of member {id} ({node}) is full, so etcd refuses writes", nextStepInStatus).
-			withOwner("Run `quorumd status`, which names the next step. (1) Compact etcd's history with the command that it prints. (2) Run `quorumd defrag --all`. (3) If live data fills the quota, delete keys and compact again. Or raise `--quota-backend-bytes` on one node at a time: with kubeadm, in `etcd.yaml`. (4) If the quota cannot be read, run `etcdctl alarm disarm`.")
+			withOwner("Run `quorumd status`, which names the next step. (1) Compact etcd's history with the command that it prints. (2) Run `quorumd defrag --all`. (3) If live data fills the quota, delete keys and compact again. Or raise `--quota-backend-bytes` on one node at a time: with kubeadm, in `etcd.yaml`. (4) If the quota cannot be read, run `quorumd kubeadm etcdctl alarm disarm`.")
 
 	FullWithoutDetails = situation("FullWithoutDetails", "NoSpaceAlarm", databaseFull, full, decide("To see what the alarm waits for, run on {node}", status))
 	FullDefragFails    = situation("FullDefragFails", "NoSpaceAlarm", databaseFull, full+", and {node2} cannot be defragmented[: {error}]", decide("Correct this error on {node}, and the agents continue", ""))
