@@ -219,11 +219,12 @@ power: etcd
 # Follows the manual on one machine in QEMU, which has its own kernel, containerd and the real kubelet. The
 # test has no network, so everything is installed and built first.
 .PHONY: machine-check
-machine-check: etcd
-	@guest=$$(test/machine/prepare.sh) && clients=$$(test/world/clients/prepare.sh) || { test $$? = 3; exit; }; \
+machine-check: etcds
+	@guest=$$(test/machine/prepare.sh) && clients=$$(test/world/clients/prepare.sh) && \
+	earlier=$$(test/tools/conda.sh earlier-kubernetes kubernetes-server=1.33.4) || { test $$? = 3; exit; }; \
 	release=$$(units/release/build.sh --test v0.0.3) && \
 	$(TEST) $(TAGS),systems -count=1 -timeout 40m -v -exec $(abspath test/world/s3proc/isolated.sh) $(only) ./test/machine \
-		-guest "$$guest" -kubernetes "$$clients/kubernetes/bin" -release "$$release" $(FLAGS)
+		-guest "$$guest" -kubernetes "$$clients/kubernetes/bin" -earlier "$$earlier/bin" -release "$$release" $(FLAGS)
 
 # Lets etcd's own robustness suite judge fleets while they change, with each supported etcd.
 .PHONY: robustness

@@ -30,9 +30,9 @@ func (g *guest) packFiles() {
 }
 
 // etcdProgram returns the path of etcd, etcdctl or etcdutl on the host.
-func (g *guest) etcdProgram(name string) string {
+func (g *guest) etcdProgram(version, name string) string {
 	g.t.Helper()
-	dir, err := checkout.Etcd(g.t.Context(), "3.6", os.Stderr)
+	dir, err := checkout.Etcd(g.t.Context(), version, os.Stderr)
 	g.must(err)
 	return filepath.Join(dir, name)
 }

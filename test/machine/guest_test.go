@@ -25,6 +25,7 @@ import (
 var (
 	guestDir      = flag.String("guest", "", "the directory that prepare.sh prints")
 	kubernetesDir = flag.String("kubernetes", "", "the directory with kubeadm and the kubelet")
+	earlierDir    = flag.String("earlier", "", "the directory with the control plane from which TestKubeadmUpgrade upgrades")
 	releaseDir    = flag.String("release", "", "the directory with the .deb")
 	patience      = flag.Duration("patience", 10*time.Minute, "the limit of each command and each wait; a busy host needs more")
 	hold          = flag.Bool("hold", false, "after a failure, keep the guest running until the test is interrupted")
@@ -48,8 +49,8 @@ type guest struct {
 
 // newGuest creates a machine that is switched off, and the directory from which [guest.packFiles] makes its /srv.
 func newGuest(t *testing.T) *guest {
-	if *guestDir == "" || *kubernetesDir == "" || *releaseDir == "" {
-		t.Fatal("the flags -guest, -kubernetes and -release are required: run make machine-check")
+	if *guestDir == "" || *kubernetesDir == "" || *earlierDir == "" || *releaseDir == "" {
+		t.Fatal("the flags -guest, -kubernetes, -earlier and -release are required: run make machine-check")
 	}
 	g := &guest{t: t, dir: t.TempDir(), uuid: "11111111-2222-4333-8444-555555555555"}
 	g.addLink()

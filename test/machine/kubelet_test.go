@@ -17,6 +17,8 @@ func TestKubelet(t *testing.T) {
 	n.step("the kubelet starts etcd", n.startEtcd)
 	n.step("set up the agent", n.setUp)
 	n.step("back up and defragment", n.maintain)
+	n.step("the disk comes near the kubelet's limit", n.fillDisk)
+	n.step("mistakes in the manifest", func() { n.app.survives("/mistakes/", n.spoilManifest) })
 	n.step("the kernel kills etcd three times", func() { n.app.survives("/kills/", n.killForMemory) })
 	n.step("restore after these crashes", n.restore)
 	n.step("a long defragmentation", n.defragmentSlowly)
@@ -39,7 +41,32 @@ func (n *node) maintain() {
 	before := n.run("pidof etcd")
 	out := n.show(strings.Replace(n.block("kubernetes.md", "quorumd defrag --all"), "quorumd verify\n", "", 1))
 	n.expect(out, `(?s)snapshots/.*cp-1: done`)
+	n.expect(n.show(n.block("kubernetes.md", "etcdctl endpoint status")), `https://`+guestAddr+`:2379 .* true `)
 	n.expect(n.run("pidof etcd"), `\A`+before+`\z`)
+}
+
+// fillDisk leaves a third of the disk free, which is plenty for etcd, but less than this kubelet's limit with the margin.
+func (n *node) fillDisk() {
+	n.run(`set -- $(df -B 1 --output=size,avail / | tail -n 1); fallocate -l $(($2 - $1 * 33 / 100)) /root/ballast`)
+	n.await(status, `\Aetcd OK.*\n(.*\n)*.*no more backups fit .* the kubelet`)
+	n.expect(n.show("quorumd backup now || echo exit code $?"), `(?s)exit code [1-9]`)
+	n.run("rm /root/ballast")
+	n.await("quorumd backup now", "snapshots/")
+	n.await(status, `\Aetcd OK.*\ndo: nothing`)
+}
+
+// spoilManifest makes two mistakes. The agent finds the cause of one in the pod's log, and of the other in the kernel's counts.
+func (n *node) spoilManifest() {
+	n.run("cp /etc/kubernetes/manifests/etcd.yaml /root/")
+	for _, mistake := range []struct{ edit, status string }{
+		{`s/- --name=.*/&\n    - --quota-bakend-bytes=1/`, `a setting is invalid.*quota-bakend-bytes.*\ndo: .*etcd\.yaml`},
+		{`s/memory: 100Mi/memory: 8Mi\n      limits: {memory: 8Mi}/`, `runs out of memory at its limit of 8\.4 MB.*\ndo: Raise etcd's limit of memory`},
+	} {
+		n.run("sed '" + mistake.edit + "' /root/etcd.yaml >/etc/kubernetes/manifests/etcd.yaml")
+		n.await(status, `\Aetcd DOWN.*`+mistake.status)
+	}
+	n.run("cp /root/etcd.yaml /etc/kubernetes/manifests/")
+	n.awaitHealthy()
 }
 
 // etcdsGroup sets the variables process and group. The group is that of etcd's container.
@@ -95,27 +122,37 @@ func (n *node) checkRestored(value, old string, newest int64) {
 	}
 }
 
-// defragmentSlowly limits the writes of etcd's container, so that the copy of 4 MB takes 200 seconds. The limit
+// defragmentSlowly limits the writes of etcd's container, so that the copy of 16 MB takes 200 seconds. The limit
 // is the guest's own, because it must follow the guest's clock.
 func (n *node) defragmentSlowly() {
 	value := strings.Repeat("ballast ", 1<<17)
-	for i := range 4 {
+	for i := range 16 {
 		n.app.put(fmt.Sprint("/ballast/", i), value)
 	}
+	for i := range 16 { // or each later write would copy the last page, with its large values
+		n.app.put(fmt.Sprint("/small/", i), "")
+	}
 	member := n.app.identity()
+	// A snapshot makes etcd write the values first. The liveness probe begins only after the startup probe has passed.
+	n.run("quorumd backup now")
+	n.await(`journalctl -q -u kubelet | grep -o 'probe="startup" status="[a-z]*"' | tail -n 1`, "started")
 	out := n.show(etcdsGroup + `sync
-echo "$(cat /sys/block/nvme0n1/dev) wbps=20000" >$group/io.max
+disk=$(cat /sys/block/nvme0n1/dev)
+echo "$disk wbps=80000" >$group/io.max
 SECONDS=0
-(sleep 60; echo "after $SECONDS s:"; ` + status + `) &
-(while [ -e /proc/$process ] && [ $SECONDS -lt 300 ]; do sleep 2; done; echo "etcd has run for $SECONDS s"; sleep 8; ` + status + `) &
-timeout 400 quorumd defrag --all || echo "exit code $?"
-echo "the command has run for $SECONDS s"
-wait
-journalctl -q -u kubelet -u quorumd --since "-$SECONDS s" -o short-monotonic | grep -i -e liveness -e 'killing container' -e quorumd | cut -c-330`)
-	n.expect(out, "failed liveness probe")
+(timeout 400 quorumd defrag --all || echo "exit code $?") &
+command=$!
+sleep 15; ` + status + `
+grep -m 1 -o 'failed liveness probe' <(timeout 300 journalctl -f -n 0 -u kubelet 2>/dev/null)
+echo "after $SECONDS s"
+sleep 35 # the kubelet kills etcd 30 s after it has asked it to end, but the process first finishes its write
+echo "$disk wbps=max" >$group/io.max || true
+wait $command`)
+	n.expect(out, `(?s)etcd DOWN[^\n]*the agent defragments the only voter.*failed liveness probe.*raise failureThreshold.*exit code 1`)
 	n.app.mustRead("/ballast/3", value)
 	n.expect(n.app.identity(), member)
 	n.awaitHealthy()
+	n.expect(n.run("ls /data/etcd/member/snap | grep db"), `\Adb\z`) // the unfinished copy is gone
 }
 
 // replaceBoard checks that the agent follows the running member, and continues its backups.

@@ -24,7 +24,7 @@ etcd: {local: {dataDir: /data/etcd, imageTag: 3.6.5-0}}
 `
 	containerdConfig = `version = 2
 [plugins."io.containerd.grpc.v1.cri"]
-sandbox_image = "images.invalid/pause:1"
+sandbox_image = "images.invalid/pause:3.10.1"
 [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
 runtime_type = "io.containerd.runc.v2"
 options = {SystemdCgroup = true}
@@ -36,6 +36,7 @@ staticPodPath: /etc/kubernetes/manifests
 cgroupDriver: systemd
 resolvConf: ""
 enableServer: false
+evictionHard: {nodefs.available: 32%}
 makeIPTablesUtilChains: false
 authentication: {webhook: {enabled: false}}
 authorization: {mode: AlwaysAllow}
@@ -72,14 +73,26 @@ func newNode(t *testing.T) *node {
 		return string(text)
 	}
 	n.app = newApplication(n.guest, pki("apiserver-etcd-client.crt")+pki("apiserver-etcd-client.key"), pki("etcd/ca.crt"))
-	n.addFile("containerd.toml", containerdConfig)
 	n.addFile("kubelet.yaml", kubeletConfig)
-	n.addFile("kubelet.service", kubeletUnit)
-	n.addCopies(filepath.Join(*kubernetesDir, "kubelet"))
-	n.addImages("images.tar", image{name: "images.invalid/etcd:3.6.5-0", program: n.etcdProgram("etcd")},
-		image{name: "images.invalid/pause:1", program: filepath.Join(*guestDir, "root/usr/bin/catatonit"), args: []string{"-P"}})
+	etcd := n.etcdImage("3.6", "3.6.5-0")
+	etcd.programs = append(etcd.programs, n.etcdProgram("3.6", "etcdctl"))
+	n.addRuntime(etcd)
 	n.packFiles()
 	return n
+}
+
+// etcdImage has one of the project's builds of etcd, under a tag that kubeadm expects.
+func (n *node) etcdImage(version, tag string) image {
+	return image{name: "images.invalid/etcd:" + tag, programs: []string{n.etcdProgram(version, "etcd")}}
+}
+
+// addRuntime adds the files for [node.installRuntime].
+func (n *node) addRuntime(images ...image) {
+	n.addFile("containerd.toml", containerdConfig)
+	n.addFile("kubelet.service", kubeletUnit)
+	n.addCopies(filepath.Join(*kubernetesDir, "kubelet"))
+	pause := image{name: "images.invalid/pause:3.10.1", programs: []string{filepath.Join(*guestDir, "root/usr/bin/catatonit")}, args: []string{"-P"}}
+	n.addImages("images.tar", append(images, pause)...)
 }
 
 // installRuntime installs what each node has before kubeadm runs.

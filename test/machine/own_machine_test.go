@@ -30,7 +30,7 @@ func TestOwnMachine(t *testing.T) {
 // writeScript runs quorumd init outside the guest, as on an operator's computer. The script downloads the
 // agent from the test, because the guest would take long to unpack it.
 func (m *ownMachine) writeScript() {
-	agent, etcd := m.released("quorumd-*-linux-amd64"), m.etcdProgram("etcd")
+	agent, etcd := m.released("quorumd-*-linux-amd64"), m.etcdProgram("3.6", "etcd")
 	listener, err := net.Listen("tcp", testAddr+":0")
 	m.must(err)
 	m.t.Cleanup(func() { listener.Close() })
@@ -60,7 +60,7 @@ systemctl set-property etcd-member MemoryMax=4M
 while [ -e /proc/$process ]; do sleep 0.2; done
 sleep 8
 ` + status)
-	m.expect(out, `\Aetcd DOWN.*runs out of memory at its unit's limit of 4\.\d MB, and the kernel kills it.*\ndo: Raise MemoryMax=`)
+	m.expect(out, `\Aetcd DOWN.*runs out of memory at its limit of 4\.\d MB, and the kernel kills it.*\ndo: Raise MemoryMax=`)
 	m.expect(m.run("journalctl -k"), `Memory cgroup out of memory: Killed process \d+ \(etcd\)`)
 	m.run(m.block("runbook.md", "systemctl set-property etcd-member MemoryMax=infinity"))
 	m.awaitHealthy()
