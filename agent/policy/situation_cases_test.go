@@ -48,7 +48,7 @@ var situationCases = map[string]struct {
 		s.thirdFails(model.ExitSetting)
 		changePeer(&s.view, "i-3", func(o *model.Peer) { o.NewConfig = true })
 	}},
-	"OutOfMemory": {`^at-risk.*: etcd on i-3 runs out of memory at its unit's limit of 50.0 MB`, `^Raise MemoryMax=`, func(s *scene) {
+	"OutOfMemory": {`^at-risk.*: etcd on i-3 runs out of memory at its limit of 50.0 MB`, `^Raise MemoryMax=`, func(s *scene) {
 		s.thirdHas(func(v *model.Vitals) { v.Exits.Last.Cause, v.Process.MemoryLimit = model.ExitOutOfMemory, 50e6 })
 		s.thirdCrashes()
 	}},
@@ -293,9 +293,13 @@ var situationCases = map[string]struct {
 		s.hidesLoss()
 	}},
 	"NoVoterResponds": {"^unknown: no voter responds to this node", "^Wait, and terminate no instance", func(s *scene) { s.stuck(know.KnowsLeader, know.KnowsLeader, know.KnowsLeader) }},
-	"LeaderUnknown":   {"^unknown.*prevent the check for a leader", "explain LeaderUnknown", func(s *scene) { s.stuck(know.Inconclusive, know.NoReport, know.NoReport) }},
-	"Electing":        {"^down", "^Wait, because etcd elects a leader", func(s *scene) { s.stuck(know.Leaderless, know.Starting, know.Starting) }},
-	"NoLeader":        {"^down.*3 of 3 voters know no leader", "^Wait, because the agents restart etcd", func(s *scene) { s.stuck(know.Leaderless, know.Leaderless, know.Leaderless) }},
+	"DefragsAlone": {"^down.*the agent defragments the only voter$", "^Wait until the defragmentation has ended", func(s *scene) {
+		s.stuck(know.Unresponsive)
+		s.view.InFlight = &model.InFlight{Action: model.Defragment{}, Started: s.view.Now}
+	}},
+	"LeaderUnknown": {"^unknown.*prevent the check for a leader", "explain LeaderUnknown", func(s *scene) { s.stuck(know.Inconclusive, know.NoReport, know.NoReport) }},
+	"Electing":      {"^down", "^Wait, because etcd elects a leader", func(s *scene) { s.stuck(know.Leaderless, know.Starting, know.Starting) }},
+	"NoLeader":      {"^down.*3 of 3 voters know no leader", "^Wait, because the agents restart etcd", func(s *scene) { s.stuck(know.Leaderless, know.Leaderless, know.Leaderless) }},
 	"OwnerStartsEtcd": {"^down.*etcd does not run on i-2 and i-3$", "^Wait until etcd's owner starts etcd on i-2", func(s *scene) {
 		s.stuck(know.Leaderless, know.Starting, know.Starting)
 		s.cfg.Platform = model.StaticWithOwner()

@@ -34,6 +34,7 @@ var (
 	LeaderUnknown   = situation("LeaderUnknown", "", stateUnknown, "{text}", Down.Step)
 	Down            = situation("Down", "", noLeader, "{text}", decide("Find the cause", given))
 	NoVoterResponds = situation("NoVoterResponds", "VotersUnhealthy", noLeader, "no voter responds to {this node}", refrain("the agents check the members again"))
+	DefragsAlone    = situation("DefragsAlone", "Defragmenting", noLeader, "the agent defragments the only voter", wait("Wait until the defragmentation has ended"))
 	CutOff          = situation("CutOff", "VotersUnhealthy", stateUnknown, "no voter responds to {this node}, but {node} reports that etcd serves", checkThisNode)
 
 	AgentsUnreachable = situation("AgentsUnreachable", "", noLeader, "{text}", decide("Check the other machines and the network", explain+"AgentsUnreachable"))

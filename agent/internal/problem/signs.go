@@ -33,10 +33,10 @@ var (
 		run("Let the agent give etcd the new settings. Run on {node}", newAgent))
 	EtcdFrozen = situation("EtcdFrozen", "EtcdUnresponsive", starved, "etcd's process on {node} is frozen by SIGSTOP or by its control group", none)
 
-	OutOfMemory = warning("OutOfMemory", Lasting, starved, "etcd on {node} runs out of memory[ at its unit's limit of {size}], and the kernel kills it", addMemory).
+	OutOfMemory = warning("OutOfMemory", Lasting, starved, "etcd on {node} runs out of memory[ at its limit of {size}], and the kernel kills it", addMemory).
 			explained("The kernel kills etcd for lack of memory, or etcd waits for memory for a quarter of the time.", "Run `systemctl show -p MemoryMax -p MemoryHigh etcd-member` on that node, and raise a limit that is set. Otherwise give the machine more memory, or stop other programs (docs/runbook.md, etcd lacks memory or processor time).").
 			withOwner("Raise a limit that etcd's owner sets for memory: with kubeadm, `resources` in `etcd.yaml`. Otherwise give the machine more memory, or stop other programs (docs/runbook.md, etcd lacks memory or processor time).")
-	MemoryShort   = situation("MemoryShort", "OutOfMemory", starved, "etcd on {node} is short of memory[ at its unit's limit of {size}], and waits for it", addMemory)
+	MemoryShort   = situation("MemoryShort", "OutOfMemory", starved, "etcd on {node} is short of memory[ at its limit of {size}], and waits for it", addMemory)
 	addMemory     = stepsIn("Give {node} more memory, or stop other programs there", "OutOfMemory")
 	KilledAtLimit = OutOfMemory.or(OutOfMemory.Cause, raiseMemory)
 	ShortAtLimit  = MemoryShort.or(MemoryShort.Cause, raiseMemory)

@@ -47,6 +47,18 @@ func awaitNextCheck(a *adviser) model.NextStep {
 	return a.awaitLeader(problem.NoVoterResponds, advice.ARestart, a.Advise(problem.FindLeaderError))
 }
 
+// defragsOnlyVoter reports whether this agent's own work is why no voter serves.
+func defragsOnlyVoter(a *adviser) bool {
+	work := a.View.InFlight
+	return hasOneVoter(a) && work != nil && work.Action.Kind() == model.Defragment{}.Kind()
+}
+
+func ownDefragCause(a *adviser) cause { return a.is(problem.DefragsAlone) }
+
+func awaitOwnDefrag(a *adviser) model.NextStep {
+	return a.Wait(a.Advise(problem.DefragsAlone.Step), advice.ACopy, a.Advise(problem.FindLeaderError))
+}
+
 func awaitElection(a *adviser) model.NextStep {
 	return a.awaitLeader(problem.Electing, advice.ARestart, a.Advise(problem.FindLeaderError))
 }

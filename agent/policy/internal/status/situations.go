@@ -128,6 +128,7 @@ var situations = []Situation{
 	{problem.CutOff, both(noneServes, servesOtherNode), cutOffCause, checkThisNode},
 	{problem.AllVotersLost, both(noneServes, allVotersAreLost), allLostCause, allLostStep},
 	{problem.LossHidden, both(noneServes, lossIsHidden), hiddenLossCause, recoverIfDown},
+	{problem.DefragsAlone, both(noneServes, defragsOnlyVoter), ownDefragCause, awaitOwnDefrag},
 	{problem.NoVoterResponds, downFor(model.NotVoter, model.HasLeader, model.EtcdUnresponsive, model.LeaderStalled), noResponseCause, awaitNextCheck},
 	{problem.LeaderUnknown, downFor(model.LeaderUnknown), unknownLeaderCause, explainDiagnosis},
 	{problem.OwnerStartsEtcd, both(downFor(model.Electing), tooFewRun), notRunningCause, awaitOwner},
