@@ -180,7 +180,7 @@ func (u *ui) verifyResult(r verifyResult, c peer.Cluster, etcdctl string) error 
 	for _, v := range r.Voters {
 		rows = append(rows, []string{v.Instance, v.Member.String(), dataWords[v.Data]})
 		if v.Data == model.DataDisputed && !v.Removed {
-			saves = append(saves, shell.Command(etcdctl+" --endpoints", v.ClientURL, "snapshot", "save", "copy-"+v.Member.String()+".db"))
+			saves = append(saves, etcdctl+" "+shell.Command("--endpoints", v.ClientURL, "snapshot", "save", "copy-"+v.Member.String()+".db"))
 		}
 	}
 	if err := table(u.out, []string{"NODE", "MEMBER", "DATA"}, rows); err != nil {
