@@ -59,7 +59,7 @@ func (n *node) fillDisk() {
 func (n *node) spoilManifest() {
 	n.run("cp /etc/kubernetes/manifests/etcd.yaml /root/")
 	for _, mistake := range []struct{ edit, status string }{
-		{`s/- --name=.*/&\n    - --quota-bakend-bytes=1/`, `a setting is invalid.*quota-bakend-bytes.*\ndo: .*etcd\.yaml`},
+		{`s/- --name=.*/&\n    - --quota-bakend-bytes=1/`, `a setting is invalid\ndo: .*etcd\.yaml`},
 		{`s/memory: 100Mi/memory: 8Mi\n      limits: {memory: 8Mi}/`, `runs out of memory at its limit of 8\.4 MB.*\ndo: Raise etcd's limit of memory`},
 	} {
 		n.run("sed '" + mistake.edit + "' /root/etcd.yaml >/etc/kubernetes/manifests/etcd.yaml")

@@ -66,7 +66,9 @@ func (p *podExits) add(s *vitals.Sample, e etcdunit.Exits) {
 // take ranks the evidence: a kill in etcd's own pod, then etcd's words, then a kill anywhere on the machine.
 func (p *podExits) take(r podReading) {
 	isComparable := r.group == p.last.group && r.kills != "" && p.last.kills != ""
-	isNewKill := isComparable && r.kills != p.last.kills
+	isNewPod := r.group != "" && r.group != p.last.group && !p.last.at.IsZero() // its count has begun at 0
+	hasKills := r.kills != "" && r.kills != "0"
+	isNewKill := hasKills && (isNewPod || isComparable && r.kills != p.last.kills)
 	if isNewKill {
 		p.killAt = r.at
 	}

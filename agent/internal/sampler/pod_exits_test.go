@@ -105,6 +105,15 @@ func TestPodExits(t *testing.T) {
 			n.sample()
 			n.logs(etcdLogs+"10.log", 0, portTaken)
 		}},
+		"a corrected manifest with too little memory": {exit: outOfMemory, failedStarts: 2, events: func(n *kubeNode) {
+			n.exits.Down = true
+			n.logs(etcdLogs+"9.log", 0, "flag provided but not defined: -x")
+			n.sample()
+			next := strings.NewReplacer(podUID, strings.Repeat("f", len(podUID)))
+			n.kills(next.Replace(events), 1)
+			n.put(next.Replace(etcdLogs)+"0.log", "")
+			_ = os.RemoveAll(filepath.Join(n.reader.pod.root, etcdLogs))
+		}},
 		"a silent end after an error": {events: func(n *kubeNode) {
 			n.logs(etcdLogs+"9.log", 0, noSpace)
 			n.crashes()
