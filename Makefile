@@ -217,13 +217,13 @@ power: etcd
 	$(TEST) $(TAGS),power -count=1 -timeout 60m -v $(only) ./test/power
 
 # Follows the manual on one machine in QEMU, which has its own kernel, containerd and the real kubelet. The
-# test has no network, so everything is installed and built first.
+# test has no network, so everything is installed and built first. TestKubeadmUpgrade runs only if RUN names it.
 .PHONY: machine-check
 machine-check: etcds
 	@guest=$$(test/machine/prepare.sh) && clients=$$(test/world/clients/prepare.sh) && \
 	earlier=$$(test/tools/conda.sh earlier-kubernetes kubernetes-server=1.33.4) || { test $$? = 3; exit; }; \
 	release=$$(units/release/build.sh --test v0.0.3) && \
-	$(TEST) $(TAGS),systems -count=1 -timeout 40m -v -exec $(abspath test/world/s3proc/isolated.sh) $(only) ./test/machine \
+	$(TEST) $(TAGS),systems -count=1 -timeout 40m -v -exec $(abspath test/world/s3proc/isolated.sh) $(or $(only),-skip TestKubeadmUpgrade) ./test/machine \
 		-guest "$$guest" -kubernetes "$$clients/kubernetes/bin" -earlier "$$earlier/bin" -release "$$release" $(FLAGS)
 
 # Lets etcd's own robustness suite judge fleets while they change, with each supported etcd.

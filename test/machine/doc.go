@@ -3,6 +3,7 @@
 //
 //	make machine-check
 //	make machine-check RUN=TestOwnMachine FLAGS=-hold
+//	make machine-check RUN=TestKubeadmUpgrade
 //
 // The guest is Debian 13 in QEMU, without KVM. prepare.sh builds it once, and each test starts with a
 // fresh copy. A second disk, which the guest mounts at /srv, has the package and the programs. The test

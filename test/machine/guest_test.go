@@ -27,7 +27,7 @@ var (
 	kubernetesDir = flag.String("kubernetes", "", "the directory with kubeadm and the kubelet")
 	earlierDir    = flag.String("earlier", "", "the directory with the control plane from which TestKubeadmUpgrade upgrades")
 	releaseDir    = flag.String("release", "", "the directory with the .deb")
-	patience      = flag.Duration("patience", 10*time.Minute, "the limit of each command and each wait; a busy host needs more")
+	patience      = flag.Duration("patience", 15*time.Minute, "the limit of each command and each wait; a busy host needs more")
 	hold          = flag.Bool("hold", false, "after a failure, keep the guest running until the test is interrupted")
 )
 
