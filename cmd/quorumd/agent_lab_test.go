@@ -106,7 +106,13 @@ func (n *labNode) stop()  { n.must(n.StopUnit(n.t.Context(), units.AgentUnit)) }
 // quorumd runs a command, and returns its whole output and its exit code.
 func (n *labNode) quorumd(args ...string) (string, int) {
 	n.t.Helper()
-	cmd := exec.CommandContext(n.t.Context(), "quorumd", args...)
+	return n.quorumdUntil(n.t.Context(), args...)
+}
+
+// quorumdUntil kills the command when ctx ends, and then returns the exit code -1.
+func (n *labNode) quorumdUntil(ctx context.Context, args ...string) (string, int) {
+	n.t.Helper()
+	cmd := exec.CommandContext(ctx, "quorumd", args...)
 	cmd.Env = n.env
 	out, err := cmd.CombinedOutput()
 	if !errors.As(err, new(*exec.ExitError)) {

@@ -77,6 +77,16 @@ func (n *kubeadmNode) moveData(keepsData bool) {
 	n.cluster.StartAll()
 }
 
+// crash kills etcd and starts it again, and lets the agent see each process.
+func (n *kubeadmNode) crash(times int) {
+	n.t.Helper()
+	for crashes := 1; crashes <= times; crashes++ {
+		n.etcd.Kill()
+		n.cluster.StartAll()
+		n.await(anyExit, fmt.Sprintf(`(?s)"active": "active".*"crashes": %d,\s*"(links|vitals)"`, crashes), "status", "--output", "json")
+	}
+}
+
 // awaitBackups waits until all is well, and the backups have a new write.
 func (n *kubeadmNode) awaitBackups() {
 	n.t.Helper()
@@ -181,11 +191,7 @@ func TestSecondManifest(t *testing.T) {
 func TestNewMemberHasNoCrashes(t *testing.T) {
 	t.Parallel()
 	n := newKubeadmNode(t)
-	for crashes := 1; crashes <= model.UnstableCrashes; crashes++ {
-		n.etcd.Kill()
-		n.cluster.StartAll()
-		n.await(anyExit, fmt.Sprintf(`(?s)"active": "active".*"crashes": %d,\s*"(links|vitals)"`, crashes), "status", "--output", "json")
-	}
+	n.crash(model.UnstableCrashes)
 	n.await(anyExit, `^[^\n]*keeps crashing`, "status")
 	n.etcd.Stop()
 	n.must(os.RemoveAll(n.etcd.Dir))
