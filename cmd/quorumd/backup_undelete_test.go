@@ -146,6 +146,16 @@ func TestUndelete(t *testing.T) {
 	}
 }
 
+// TestUndeleteNamesEncryptionKey has a Secret that Kubernetes has encrypted. Without that key, it can list no Secret.
+func TestUndeleteNamesEncryptionKey(t *testing.T) {
+	t.Parallel()
+	l := newUndeleteLab(t, 1)
+	l.put("/registry/secrets/shop/db", "k8s:enc:aescbc:v1:key1:\x00data")
+	l.backUpAndDelete()
+	l.undelete(t.Context(), nil, "--yes --match /registry/*", exitOK,
+		"warning: these values are encrypted", "/registry/secrets/shop/db (encryption key aescbc:key1)", "To remove a key again")
+}
+
 // TestUndeleteWithoutSpace has an etcd that is nearly full, and then one that is full.
 func TestUndeleteWithoutSpace(t *testing.T) {
 	t.Parallel()
