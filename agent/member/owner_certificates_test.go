@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/kit/testca"
 )
@@ -35,6 +36,10 @@ func TestOwnersCertificates(t *testing.T) {
 	c := config.Etcd{CAFile: put("pki/etcd/ca.crt", ca.PEM), CertFile: put("pki/etcd/server.crt", cert), KeyFile: put("pki/etcd/server.key", key)}
 	sets, err := NewCertSets(c, nil)
 	must(err)
+	c.Unit = model.NoUnit
+	if all := (CertSets{}).CheckMember(sets, true, &etcdunit.Unit{Config: c}).Certificates(); !all[0].OwnersCA {
+		t.Errorf("got %+v for an etcd with an owner, want its CA first", all)
+	}
 	var start time.Time
 	files := ownersCertificates{sets, [2]string{c.CAFile}, func() string { return dir + "/manifests" }, func() time.Time { return start }}
 
