@@ -138,6 +138,9 @@ func unknownInCommand(args []string) string {
 	if err != nil {
 		return err.Error()
 	}
+	if cmd.DisableFlagParsing { // the arguments are those of another program
+		return ""
+	}
 	for i, arg := range rest {
 		name, isFlag := strings.CutPrefix(arg, "--")
 		name, _, _ = strings.Cut(name, "=")
