@@ -89,7 +89,11 @@ func (a *app) defragAll(ctx context.Context, agent *control.Client) error {
 // followDefrags prints the result for each of the instances in left.
 func (a *app) followDefrags(ctx context.Context, agent *control.Client, left []model.InstanceID) error {
 	u := a.ui
-	u.say("The agents defragment %d members, one after the other. They continue if you interrupt this command.", len(left))
+	members := fmt.Sprintf("%d members, one after the other", len(left))
+	if len(left) == 1 {
+		members = "1 member"
+	}
+	u.say("The agents defragment %s. They continue if you interrupt this command.", members)
 	tick := time.NewTicker(defragEvery)
 	defer tick.Stop()
 	all, failed, waits := len(left), 0, waitPrinter{app: a}
