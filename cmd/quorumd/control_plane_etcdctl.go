@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"os/exec"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,7 +19,7 @@ func (a *app) kubeadmEtcdctlCommand() *cobra.Command {
 from the container of this node's etcd, or else from PATH. It runs on the host, so a saved
 snapshot is there, too. The API server need not work.
 
-All arguments go to etcdctl, and the exit code is that of etcdctl. It connects to this node's
+All arguments except a first --config go to etcdctl, and the exit code is that of etcdctl. It connects to this node's
 member with the agent's credentials, unless its flags or ETCDCTL_ENDPOINTS say otherwise. Nothing
 checks the command for you: it can delete each key, and remove each member.`,
 		Example: `  quorumd kubeadm etcdctl member list -w table
@@ -26,6 +27,11 @@ checks the command for you: it can delete each key, and remove each member.`,
 		DisableFlagParsing:    true,
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 1 && args[0] == "--config" { // quorumd's own flag, which etcdctl does not have
+				a.configPath, args = args[1], args[2:]
+			} else if len(args) > 0 && strings.HasPrefix(args[0], "--config=") {
+				a.configPath, args = strings.TrimPrefix(args[0], "--config="), args[1:]
+			}
 			if len(args) == 0 || args[0] == "--help" || args[0] == "-h" {
 				return cmd.Help()
 			}

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore"
+	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/cmd/quorumd/internal/controlplane"
 )
 
@@ -68,16 +70,26 @@ func (a *app) prepareRestore(ctx context.Context, flags *controlPlaneFlags, o re
 	seen, unread := a.unreadBeforeRestore(ctx, o)
 	data, err := restore.OpenSnapshot(ctx, cfg, "quorumd kubeadm prepare -", o)
 	if err != nil {
+		if lacksStore := o.Moment != nil && errors.Is(err, fs.ErrNotExist); lacksStore {
+			return fmt.Errorf("%w; on a new machine, first mount or copy the backups to the directory of backup.url", err)
+		}
 		return seen.withOtherNodes(err)
 	}
 	defer data.Close()
+	wantsLatest := o.Moment != nil && o.Moment.Revision == 0 && o.Moment.Time.IsZero()
+	if wantsLatest {
+		if err := restore.OneHistory(ctx, data.Store, data.Cluster); err != nil {
+			return err
+		}
+	}
 	a.ui.sayRestored(data.Backup, len(data.Contents.Corrupt) > 0)
 	if o.Moment != nil {
 		a.ui.sayReplayed(data.Replayed)
 	} else {
 		a.sayLaterLog(ctx, data.Backup)
 	}
-	choice := controlplane.Choice{Path: data.Path, Contents: data.Contents, Cluster: data.Cluster, Above: a.storedRevision(ctx), Alone: alone}
+	unread = errors.Join(data.Replayed.Unread.Err(), unread)
+	choice := controlplane.Choice{Path: data.Path, Contents: data.Contents, Cluster: data.Cluster, Above: a.storedRevision(ctx), Alone: alone, Incomplete: unread != nil}
 	p, err := node.Prepare(ctx, choice, flags.dir, time.Now())
 	if err != nil {
 		return err
@@ -88,13 +100,42 @@ func (a *app) prepareRestore(ctx context.Context, flags *controlPlaneFlags, o re
 	if len(p.LeftOut) > 0 {
 		a.ui.say("The new cluster leaves out %s. Never start etcd there with its old data.", clean(controlplane.Names(p.LeftOut)))
 	}
-	if unread = errors.Join(data.Replayed.Unread.Err(), unread); unread != nil {
+	if wantsLatest {
+		a.sayOwnData(ctx, node, p, choice, flags.dir)
+	}
+	if unread != nil {
 		return fmt.Errorf("%w\nBefore you prepare the restore again, run: %s", unread, p.RemoveCommand())
 	}
 	if len(p.Members) > 1 {
 		a.ui.say("Copy that directory to the other nodes. It contains all Secrets.")
 	}
 	return nil
+}
+
+// sayOwnData offers this node's member if it can have writes that the backups lack.
+func (a *app) sayOwnData(ctx context.Context, node controlplane.Node, p controlplane.Plan, c controlplane.Choice, dir string) {
+	own := node.RevisionOf(ctx, c.Cluster)
+	if helps := own > p.DataRevision || own == p.DataRevision && c.Incomplete; !helps {
+		return
+	}
+	args := []string{node.DataDir}
+	if c.Alone {
+		args = append(args, "--alone")
+	}
+	if dir != controlplane.DefaultDir {
+		args = append(args, "--dir", dir)
+	}
+	a.ui.say("This node's member has revision %d. If its data is right, and you need the last writes, stop the control plane first, and then run: %s && %s",
+		own, clean(p.RemoveCommand()), clean(shell.Command("quorumd kubeadm prepare", args...)))
+}
+
+// loadPlan repeats the warning of the command that has prepared the plan, because its exit code is easy to miss.
+func (a *app) loadPlan(dir string) (controlplane.Plan, error) {
+	p, err := controlplane.LoadPlan(dir, time.Now())
+	if err == nil && p.Incomplete {
+		a.ui.say("warning: this data can lack writes, as 'quorumd kubeadm prepare' has said on %s", p.PreparedAt())
+	}
+	return p, err
 }
 
 // storedRevision returns the highest revision that the backup store knows. An outage of the store must not
@@ -138,11 +179,14 @@ controllers read everything again.`,
 		if err != nil {
 			return err
 		}
-		p, err := controlplane.LoadPlan(flags.dir, time.Now())
+		p, err := a.loadPlan(flags.dir)
 		if err != nil {
 			return err
 		}
 		r, err := node.Restore(cmd.Context(), p, a.step)
+		if err != nil && cmd.Context().Err() != nil {
+			return errors.New("the restore was interrupted, and no data is lost: keep the control plane stopped, and repeat this command")
+		}
 		if err != nil {
 			return err
 		}
@@ -161,7 +205,7 @@ controllers read everything again.`,
 
 // awaitRestored returns what it has seen when all members serve the restored data.
 func (a *app) awaitRestored(ctx context.Context, node controlplane.Node, dir string) (string, error) {
-	p, err := controlplane.LoadPlan(dir, time.Now())
+	p, err := a.loadPlan(dir)
 	if err != nil {
 		return "", err
 	}

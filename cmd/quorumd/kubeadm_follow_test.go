@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -92,7 +91,7 @@ func (n *kubeadmNode) awaitBackups() {
 	n.t.Helper()
 	n.await(exitOK, `^etcd OK[^\n]*\ndo: nothing`, "status")
 	file := filepath.Join(n.t.TempDir(), "export.db")
-	n.must(exec.CommandContext(n.t.Context(), filepath.Join(n.cluster.Programs(), "etcdctl"), "--endpoints", n.etcd.ClientURL, "put", "newest", file).Run())
+	n.put(file)
 	ctx, cancel := context.WithTimeout(n.t.Context(), time.Minute)
 	defer cancel()
 	for {

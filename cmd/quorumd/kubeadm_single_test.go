@@ -3,12 +3,16 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // This file tests what the only node of a control plane tells its operator.
@@ -76,4 +80,64 @@ func TestExplanationsFitOwner(t *testing.T) {
 			t.Errorf("quorumd explain %s exits with %d, want success and a match of %q:\n%s", word, code, want, out)
 		}
 	}
+}
+
+// TestKubeletStartsTooEarly lets an empty cluster with the old id write to the store before the restore.
+func TestKubeletStartsTooEarly(t *testing.T) {
+	t.Parallel()
+	n := newKubeadmNode(t)
+	for i := range 30 {
+		n.put(fmt.Sprint("value-", i))
+	}
+	n.awaitBackups()
+	n.etcd.Stop()
+	n.must(os.RemoveAll(n.etcd.Dir))
+	n.cluster.StartAll()
+
+	dir, remedy := n.path("restore"), regexp.MustCompile(`began again with other data .* --time (\S+)\. `)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	var advised []string
+	for advised == nil { // until the agent has uploaded the log of the empty cluster
+		n.must(os.RemoveAll(dir))
+		out, code := n.quorumd("kubeadm", "prepare", "--latest", "--dir", dir)
+		if advised = remedy.FindStringSubmatch(out); advised != nil && code != exitFailed || !sleep.For(ctx, time.Second) {
+			t.Fatalf("the command exits with %d, want a refusal that names the time:\n%s", code, out)
+		}
+	}
+	out, code := n.quorumd("kubeadm", "prepare", "--time", advised[1], "--dir", dir)
+	if code != exitOK || !n.hasPrepared(dir, "export.db") { // the last value of awaitBackups
+		t.Errorf("with the advised time, the command exits with %d, or the data lacks the last writes:\n%s", code, out)
+	}
+}
+
+// TestPrepareOffersOwnData has a write that no backup has, as after the loss of the node that has uploaded the log.
+func TestPrepareOffersOwnData(t *testing.T) {
+	t.Parallel()
+	n := newKubeadmNode(t)
+	n.awaitBackups()
+	n.stop()
+	n.put("not uploaded")
+	n.etcd.Stop()
+	dir := n.path("restore")
+	out, _ := n.quorumd("kubeadm", "prepare", "--latest", "--alone", "--dir", dir)
+	_, advised, found := strings.Cut(out, " && quorumd ")
+	if !found || n.hasPrepared(dir, "not uploaded") {
+		t.Fatalf("want the data of the backups, and a command for that of the member:\n%s", out)
+	}
+	n.must(os.RemoveAll(dir))
+	advised, _, _ = strings.Cut(advised, "\n")
+	if out, code := n.quorumd(strings.Fields(advised)...); code != exitOK || !n.hasPrepared(dir, "not uploaded") {
+		t.Errorf("quorumd %s exits with %d, or the data lacks the last write:\n%s", advised, code, out)
+	}
+}
+
+func (n *kubeadmNode) put(value string) {
+	n.must(exec.CommandContext(n.t.Context(), filepath.Join(n.cluster.Programs(), "etcdctl"), "--endpoints", n.etcd.ClientURL, "put", "newest", value).Run())
+}
+
+// hasPrepared reports whether the data in a directory of quorumd kubeadm prepare contains a value.
+func (n *kubeadmNode) hasPrepared(dir, value string) bool {
+	data, _ := os.ReadFile(filepath.Join(dir, "snapshot.db")) // a missing file has no value
+	return strings.Contains(string(data), value)
 }

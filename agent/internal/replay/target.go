@@ -123,6 +123,23 @@ func (p Replayer) spanWith(ctx context.Context, cluster model.ClusterID, t Targe
 	return s, nil
 }
 
+// OneHistory returns an error if a cluster was created again with the same id, as after the start of kubeadm's etcd
+// with an empty directory. Its newest data can then be that of either history.
+func OneHistory(ctx context.Context, store *backup.Store, cluster model.ClusterID) error {
+	var later backup.LogRange
+	for r, err := range store.LogRanges(ctx, cluster) {
+		if err != nil {
+			return err
+		}
+		if beginsAgain := later.Name != "" && later.Start.First < r.Mark.Index && r.Mark.Time.Before(later.Began); beginsAgain {
+			return fmt.Errorf("cluster %s began again with other data at %s, so it has no single newest data. For the data from before that, which ends at revision %d, "+
+				"replace --latest with: --time %s. For the later data, name a later time, or one of its backups", cluster, later.Began.UTC().Format(time.RFC3339), r.Mark.Revision, Target{Time: r.Mark.Time})
+		}
+		later = r
+	}
+	return nil
+}
+
 // outside returns the error for a target that no span of its cluster has. It is a [NotStored] if another node can have it.
 func (p Replayer) outside(ctx context.Context, cluster model.ClusterID, t Target, own []Span) error {
 	err := noLog(cluster)

@@ -56,7 +56,7 @@ func (n Node) Etcdctl(ctx context.Context, args, environ []string) (*exec.Cmd, e
 
 // findEtcdctl prefers the program that lies next to the running etcd, in its container. kubeadm installs no other one.
 func (n Node) findEtcdctl() (string, error) {
-	if process := etcdWith(filepath.Join(n.DataDir, "member/snap/db")); process != "" {
+	if process := etcdWith(n.database()); process != "" {
 		etcd, err := os.Readlink(filepath.Join(process, "exe"))
 		if err == nil {
 			if program, err := exec.LookPath(filepath.Join(process, "root", filepath.Dir(etcd), "etcdctl")); err == nil {

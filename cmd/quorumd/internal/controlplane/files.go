@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -29,6 +30,9 @@ func Files(manifest string, more ...string) ([]string, error) {
 	found, err := locate(manifest)
 	if err != nil {
 		return nil, err
+	}
+	if found != manifest {
+		return nil, fmt.Errorf("the manifests are not in their place, so a new machine would not start them; first run: %s", moveAll(filepath.Dir(found), filepath.Dir(manifest)))
 	}
 	if _, err := kubeadm.ReadContainer(found, "etcd"); err != nil {
 		return nil, err

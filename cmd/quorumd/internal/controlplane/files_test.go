@@ -34,6 +34,9 @@ func TestFiles(t *testing.T) {
 	write(t, at("k/manifests/kube-apiserver.yaml"), "spec: [")
 	_, err = Files(at("k/manifests/etcd.yaml"))
 	wantError(t, err, "kube-apiserver.yaml")
+	must(t, os.Rename(at("k/manifests"), at("k/stopped")))
+	_, err = Files(at("k/manifests/etcd.yaml"))
+	wantError(t, err, "the manifests are not in their place")
 	_, err = Files(at("none/manifests/etcd.yaml"))
 	wantError(t, err, "name etcd's manifest with --manifest")
 }

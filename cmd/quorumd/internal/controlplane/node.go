@@ -159,6 +159,8 @@ func (n Node) apiServer() string {
 	return ""
 }
 
+func (n Node) database() string { return filepath.Join(n.DataDir, "member", "snap", "db") }
+
 // self returns this node's member as its manifest describes it.
 func (n Node) self() Member {
 	return Member{Name: n.name, PeerURL: n.peerURLs[0], ClientURL: n.clientURL.String()}

@@ -30,6 +30,8 @@ type Choice struct {
 	Above int64
 	// Alone makes this node the only member.
 	Alone bool
+	// Incomplete reports whether the snapshot can lack writes of the chosen moment.
+	Incomplete bool
 }
 
 // CheckUnused returns an error if a directory has a plan. Other nodes can already have restored that one.
@@ -37,7 +39,11 @@ func CheckUnused(dir string) error {
 	if _, err := os.Lstat(filepath.Join(dir, planFile)); err != nil {
 		return nil // Prepare reports a directory that it cannot write
 	}
-	return fmt.Errorf("%s already has a prepared restore, with which you can continue; %s", dir, Plan{dir: dir}.startOver())
+	p, err := LoadPlan(dir, time.Now())
+	if err != nil {
+		return fmt.Errorf("nothing was prepared, because %s has an earlier restore; %s", dir, Plan{dir: dir}.startOver())
+	}
+	return fmt.Errorf("nothing was prepared, because %s has the restore of %s, with the data of revision %d; %s", dir, p.PreparedAt(), p.DataRevision, p.startOver())
 }
 
 // Prepare writes a plan and its data to a directory. It changes nothing else, so etcd can be running.
@@ -54,7 +60,7 @@ func (n Node) Prepare(ctx context.Context, c Choice, dir string, now time.Time) 
 	}
 	highest := max(c.Contents.Revision, c.Above, old.revision, rebuild.HighestRevision(ctx, datadir.Dirs{Data: n.DataDir}))
 	p := Plan{Version: planVersion, Prepared: now.UTC(), DataRevision: c.Contents.Revision, FirstRevision: model.FirstRevision(highest, now),
-		Members: old.voters, Replaces: old.id, dir: dir}
+		Members: old.voters, Replaces: old.id, Incomplete: c.Incomplete, dir: dir}
 	switch {
 	case c.Alone:
 		p.Members, p.LeftOut = []Member{n.self()}, slices.DeleteFunc(old.voters, n.isSelf)
@@ -88,6 +94,18 @@ func (n Node) saveData(from string, p Plan) (string, error) {
 		return "", err
 	}
 	return sum, os.Rename(out.Name(), p.dataPath())
+}
+
+// RevisionOf returns the revision of this node's member, or 0 if that cannot be read, or belongs to another cluster.
+func (n Node) RevisionOf(ctx context.Context, id model.ClusterID) int64 {
+	if data, err := datadir.Inspect(datadir.Dirs{Data: n.DataDir}); err != nil || data.Cluster != id {
+		return 0
+	}
+	if old, err := n.oldCluster(ctx, Choice{}); err == nil && old.revision != 0 {
+		return old.revision
+	}
+	c, _ := rebuild.Describe(ctx, n.database(), true) // zero after an error
+	return c.Revision
 }
 
 // cluster is what this node knows about the cluster that a restore replaces.

@@ -3,7 +3,6 @@ package controlplane
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
 
 	"github.com/quorumd/quorumd/agent/durable"
@@ -88,7 +87,7 @@ func (n Node) checkStopped(ctx context.Context) error {
 
 // checkNeverServed returns an error if the restored member has run. Its data is then no longer that of the plan.
 func (n Node) checkNeverServed(ctx context.Context, p Plan) error {
-	c, err := rebuild.Describe(ctx, filepath.Join(n.DataDir, "member", "snap", "db"), true)
+	c, err := rebuild.Describe(ctx, n.database(), true)
 	if err != nil {
 		return fmt.Errorf("%w; %s", err, p.startOver())
 	}
@@ -109,7 +108,7 @@ func (n Node) checkReplaceable(ctx context.Context, p Plan, cluster model.Cluste
 	}
 	rec, _ := n.state.Load() // ignore the error, because a broken node is a reason to restore
 	if highest := rebuild.HighestRevision(ctx, datadir.Dirs{Data: n.DataDir}); highest >= p.FirstRevision || rec.Cluster == cluster {
-		return fmt.Errorf("this node has already had the restore that was prepared on %s, or a later one, so its revision would go back; %s", p.PreparedAt(), p.startOver())
+		return fmt.Errorf("this node has had another restore since this one was prepared on %s, or has already served it, so its revision would go back; %s", p.PreparedAt(), p.startOver())
 	}
 	return p.checkData()
 }
@@ -158,5 +157,11 @@ func (n Node) saveReplaced(cluster, old model.ClusterID) error {
 	if err := durable.MkdirAll(n.state.Dir, 0o700); err != nil {
 		return err
 	}
-	return n.state.SaveReplaced(cluster, []model.ClusterID{old})
+	// If the old cluster is from a restore that never served, the store does not know what that one has replaced.
+	// After an error, the agent cannot use the file either.
+	earlier, _ := n.state.LoadReplaced(old)
+	if saved, _ := n.state.LoadReplaced(cluster); len(saved) > 0 { // the operator repeats the step
+		return nil
+	}
+	return n.state.SaveReplaced(cluster, append(earlier, old))
 }

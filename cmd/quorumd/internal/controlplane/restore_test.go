@@ -98,7 +98,7 @@ func TestRefusals(t *testing.T) {
 	choice := m.snapshot()
 	earlier, damaged, p := m.prepare(choice), m.prepare(choice), m.prepare(choice)
 	_, err := m.node().Prepare(m.context(), choice, p.dir, time.Now())
-	wantError(t, err, "already has a prepared restore")
+	wantError(t, err, "nothing was prepared")
 	_, err = LoadPlan(p.dir, time.Now().Add(25*time.Hour))
 	wantError(t, err, "valid only for a day")
 	_, err = LoadPlan(t.TempDir(), time.Now())
@@ -147,4 +147,35 @@ func TestProofAsksEtcd(t *testing.T) {
 	m.restore(p)
 	m.start()
 	wantError(t, m.node().AwaitRestored(m.context(), p, quiet), "and not the restored cluster")
+}
+
+// TestChangeOfMind restores twice before etcd starts. The store must still learn which cluster has served before.
+func TestChangeOfMind(t *testing.T) {
+	m := startMachines(t, "a")[0]
+	data := m.snapshot()
+	first := m.prepare(data)
+	served := first.Replaces
+	last := m.put("newer")
+	if got := m.node().RevisionOf(m.context(), served); got != last {
+		t.Errorf("the running member has the revision %d, want %d", got, last)
+	}
+	m.stop()
+	unused := m.restore(first).Cluster
+	if got := m.node().RevisionOf(m.context(), served); got != 0 {
+		t.Errorf("got the revision %d from the data of another cluster", got)
+	}
+
+	data.Cluster, data.Incomplete = unused, true // the agent follows the disk, and so reports this cluster, too
+	second := m.prepare(data)
+	if !second.Incomplete {
+		t.Error("the plan does not say that its data is incomplete")
+	}
+	wantError(t, CheckUnused(second.dir), "nothing was prepared, because "+second.dir+" has the restore of "+second.PreparedAt())
+	for range 2 {
+		replaced, err := m.node().state.LoadReplaced(m.restore(second).Cluster)
+		must(t, err)
+		if !slices.Contains(replaced, served) {
+			t.Errorf("the new cluster replaces %v, but not %s", replaced, served)
+		}
+	}
 }

@@ -96,7 +96,7 @@ func readEtcd(path string) (pod, error) {
 	if urls := server.flag("etcd-servers"); err == nil && urls != "" && !strings.Contains(urls, "//127.0.0.1:") {
 		return pod{}, fmt.Errorf("%s does not exist, and kube-apiserver uses the external etcd at %s: install quorumd on those machines instead (docs/kubernetes.md, An external etcd)", path, urls)
 	}
-	return pod{}, fmt.Errorf("%s does not exist: run this command on a node of the control plane, after kubeadm init or kubeadm join, or name the file with --manifest", path)
+	return pod{}, fmt.Errorf("%s does not exist: run this command on a node of the control plane, after kubeadm init or kubeadm join, and move the manifests back if you have stopped it; or name the file with --manifest", path)
 }
 
 // flag returns the last value of a flag, or "".
