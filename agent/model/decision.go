@@ -1,6 +1,10 @@
 package model
 
-import "time"
+import (
+	"time"
+
+	"github.com/quorumd/quorumd/agent/internal/say"
+)
 
 // Concern is one part of the agent's work, such as joining or rebooting. In each call of policy.Next,
 // every concern returns a [Verdict].
@@ -26,9 +30,9 @@ func Concerns() []Concern {
 // Verdict is what one concern returns in one call of policy.Next.
 type Verdict struct {
 	Reason Reason
-	// Detail names the member, hook or instance, for operators. No code compares it. Other nodes can show it,
-	// so it calls its own node "this node" or "this instance" (see package say).
+	// Detail names the member, hook or instance, for operators. No code compares it.
 	Detail string
+	Words  say.Text // Detail as data; use Saying and Text
 	Action Action
 	// Blocks names concerns whose actions must not run now. Only concerns that policy.Next evaluates
 	// later can be blocked.
@@ -50,9 +54,29 @@ type Verdict struct {
 	Recovery RecoveryStep
 }
 
+// Saying returns the verdict with a detail that can speak of its own node, also where another node shows it.
+func (v Verdict) Saying(detail say.Text) Verdict {
+	v.Detail, v.Words = detail.String(), detail
+	return v
+}
+
+// Sayingf is like Saying, with the parameters of [say.Detailf].
+func (v Verdict) Sayingf(format string, values ...any) Verdict {
+	return v.Saying(say.Detailf(format, values...))
+}
+
+// Text returns Detail as data. It has no marks if Detail was set directly.
+func (v Verdict) Text() say.Text {
+	if v.Words.String() == v.Detail {
+		return v.Words
+	}
+	return say.Detail(v.Detail)
+}
+
 // RecoveryStep describes the current step of a recovery of a lost quorum, or why the recovery waits.
 type RecoveryStep struct {
-	Text string
+	Text  string
+	Words say.Text // Text as data
 	// Fails reports whether the step probably does not succeed without an operator.
 	Fails bool
 	// Undecided reports whether only an operator can decide how to continue.

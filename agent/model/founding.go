@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/quorumd/quorumd/agent/internal/say"
 )
 
 // Founding is a new, empty cluster on a platform without a shared fence. Its only first member is on
@@ -67,8 +69,9 @@ func (f Founding) Admits(c ClusterID) bool {
 // store. The other nodes cannot read these. The zero value means that the node has not looked.
 type Readiness struct {
 	Obstacle Obstacle
-	// Cause describes the obstacle as a sentence about "this node".
+	// Cause describes the obstacle, and Words is Cause as data.
 	Cause string
+	Words say.Text
 	// Revision is the highest revision in the node's backup store, or 0.
 	Revision int64
 }

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -49,7 +50,7 @@ type NextStep struct {
 	Node InstanceID
 	// Until is when a wait ends. After that time, the advice is another one.
 	Until time.Time
-	// Words is Do as data. It is empty for a step from an earlier release.
+	// Words is Do as data. It is empty for a step that another program has made.
 	Words say.Text
 }
 
@@ -88,11 +89,13 @@ func (s NextStep) From(node InstanceID) NextStep {
 	if s.Node == "" && s.Command != "" {
 		s.Node = node
 	}
-	return s.Saying(s.Words.Or(s.Do).From(string(node)))
+	return s.Saying(cmp.Or(s.Words, say.FromEarlierRelease(s.Do)).From(string(node)))
 }
 
-// Naming returns a text that another node has written about itself, with that node's name.
-func Naming(node InstanceID, text string) string { return say.Detail(text).From(string(node)).String() }
+// Naming returns a text that an agent of an earlier release has written about its node, with that node's name.
+func Naming(node InstanceID, text string) string {
+	return say.FromEarlierRelease(text).From(string(node)).String()
+}
 
 // Urgency says which other advice a [Fault] replaces.
 type Urgency int
@@ -116,7 +119,7 @@ type Fault struct {
 	Reason  Reason
 	Cause   string
 	Step    NextStep
-	Words   say.Text // Cause as data; empty for a fault from an earlier release
+	Words   say.Text // Cause as data
 }
 
 // NewFault returns a fault with its cause as words and as data.
@@ -126,7 +129,7 @@ func NewFault(u Urgency, why Reason, cause say.Text, step NextStep) Fault {
 
 // HasCauseOf reports whether both faults have the same cause. It compares their texts only if one lacks the data.
 func (f Fault) HasCauseOf(other Fault) bool {
-	if f.Words.IsEmpty() || other.Words.IsEmpty() {
+	if f.Words.IsFinished() || other.Words.IsFinished() {
 		return f.Cause == other.Cause
 	}
 	return f.Words == other.Words
@@ -137,7 +140,7 @@ type Opinion struct {
 	State ClusterState
 	Text  string
 	Step  NextStep
-	Words say.Text // Text as data; empty for an opinion from an earlier release
+	Words say.Text // Text as data
 }
 
 // Opinion returns what other agents learn from the summary.

@@ -156,7 +156,7 @@ type ClusterTracking struct {
 // SummarizeMissingCluster explains why this node knows no voters. The parameter joinVerdict is the
 // verdict of the concern join. On a worker, this verdict does not explain the cause.
 func (s *Summary) SummarizeMissingCluster(joinVerdict Verdict) {
-	why, cause := joinVerdict.Reason, say.Detail(joinVerdict.Detail)
+	why, cause := joinVerdict.Reason, joinVerdict.Text()
 	switch why {
 	case Worker:
 		why, cause = MembersUnavailable, problem.NoClusterYet.Cause.With()

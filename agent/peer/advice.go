@@ -31,8 +31,8 @@ type Fault struct {
 	Diagnosis *Diagnosis `json:"diagnosis,omitempty"`
 }
 
-// Diagnosis has the two texts of a [Cluster] or a [Fault] as data, with which quorumd shortens them, and shows
-// them on another node. Other programs should read the texts.
+// Diagnosis has the two texts of a [Cluster] or a [Fault], or that of a [Readiness], as data, with which quorumd
+// shortens them, and shows them on another node. Other programs should read the texts.
 type Diagnosis struct {
 	Text say.Tree `json:"text,omitzero"`
 	Do   say.Tree `json:"do,omitzero"`
@@ -42,12 +42,13 @@ type Diagnosis struct {
 func (d *Diagnosis) text(want string) say.Text { return checked(cmp.Or(d, &Diagnosis{}).Text, want) }
 func (d *Diagnosis) do(want string) say.Text   { return checked(cmp.Or(d, &Diagnosis{}).Do, want) }
 
-// checked ignores data that does not give the published text, as from a later release with other marks.
+// checked returns the data of a published text. An earlier release sends none, and data that gives another text, as
+// from a later release with other marks, counts as none.
 func checked(tree say.Tree, want string) say.Text {
 	if t := tree.Text(); t.String() == want {
 		return t
 	}
-	return say.Text{}
+	return say.FromEarlierRelease(want)
 }
 
 // publish returns both texts within their limit, and their data if there is something to do, and both are whole.
@@ -59,7 +60,7 @@ func publish(text say.Text, step model.NextStep) (_, do string, _ *Diagnosis) {
 	return whole, step.Do, &Diagnosis{text.Tree(), step.Words.Tree()}
 }
 
-func (c Cluster) line() say.Text { return c.Diagnosis.text(c.Text).Or(c.Text) }
+func (c Cluster) line() say.Text { return c.Diagnosis.text(c.Text) }
 
 // OnlyWarns reports whether a warning gives both lines, because nothing else is wrong.
 func (c Cluster) OnlyWarns() bool { return c.Situation == problem.OnlyWarning }

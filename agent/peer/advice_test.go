@@ -36,7 +36,7 @@ func TestFaultOfOtherAgent(t *testing.T) {
 		must(t, err)
 		var s Status
 		must(t, json.Unmarshal(data, &s))
-		if fault.Step = c.want; s.Peer().Fault != fault {
+		if fault.Step = c.want.Saying(c.want.Words.Or(c.want.Do)); s.Peer().Fault != fault {
 			t.Errorf("sent %+v, got %+v, want %+v", c.sent, s.Peer().Fault, fault)
 		}
 	}
@@ -74,6 +74,28 @@ func TestDiagnosis(t *testing.T) {
 		}
 		if !strings.HasSuffix(c.Do, "run on a") || c.Advice.Node != "a" {
 			t.Errorf("%s: the step is %q on %q, want one for a", name, c.Do, c.Advice.Node)
+		}
+	}
+}
+
+// TestOnlyEarlierReleasesAreSearched checks that the words of a text stay as they are if it arrives with its data.
+func TestOnlyEarlierReleasesAreSearched(t *testing.T) {
+	cause := say.Detailf("{this node} cannot run the script: %s", "cannot drain this node")
+	sent := model.Decision{
+		Summary:   model.Summary{Fault: model.NewFault(model.BlocksUpdates, model.ScriptFailed, cause, model.Config{}.Advise(problem.ReadThere))},
+		Readiness: model.Readiness{Obstacle: model.ObstacleNode, Cause: cause.String(), Words: cause},
+	}
+	for want, change := range map[string]func(*Status){
+		"a cannot run the script: cannot drain this node": func(*Status) {},
+		"a cannot run the script: cannot drain a":         func(s *Status) { s.Fault.Diagnosis, s.Readiness.Diagnosis = nil, nil },
+	} {
+		data, err := json.Marshal(BriefFromPass(model.View{}, sent, Identity{}))
+		must(t, err)
+		var s Status
+		must(t, json.Unmarshal(data, &s))
+		change(&s)
+		if fault, obstacle := s.Peer().Fault.Words.From("a"), s.Peer().Readiness.Words.From("a"); fault.String() != want || obstacle.String() != want {
+			t.Errorf("got the fault %q and the obstacle %q, want %q", fault, obstacle, want)
 		}
 	}
 }

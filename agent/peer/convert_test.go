@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -147,7 +148,7 @@ func TestFromPass(t *testing.T) {
 	peer := model.Peer{Instance: "i-a", Boot: "b", OS: "Flatcar 1", PeerURL: "http://10.0.0.1:2380", ClientURL: "http://10.0.0.1:2379",
 		Proposal: proposal(), HasData: true, Member: 0xa1, Cluster: 0xc1, DataCluster: 0xc1, Terminating: true, Recovery: recovery(), Replaced: []model.ClusterID{0xc0},
 		Etcd: model.EtcdReport{Active: true, Running: true, Disk: true}, Capacity: &model.Capacity{Desired: 2, Age: 20 * time.Second},
-		Opinion: model.Opinion{State: model.ClusterAtRisk, Text: want.Cluster.Text, Words: decision().Summary.Line(), Step: model.Decide("Wait", model.CmdStatus.With())}}
+		Opinion: model.Opinion{State: model.ClusterAtRisk, Text: want.Cluster.Text, Words: decision().Summary.Line(), Step: model.Decide("Wait", model.CmdStatus.With()).Saying(say.Detail("Wait"))}}
 	if d := cmp.Diff(peer, back.Peer()); d != "" {
 		t.Errorf("Status.Peer returned another result (-want +got):\n%s", d)
 	}

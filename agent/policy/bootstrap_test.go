@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -68,7 +69,7 @@ func TestEmptyListAdvisesBootstrap(t *testing.T) {
 func TestBackupOfAnotherNodeAdvisesRestore(t *testing.T) {
 	v := emptyList()
 	changePeer(&v, "c", func(o *model.Peer) {
-		o.Readiness = model.Readiness{Obstacle: model.ObstacleWitness, Cause: "this node knows one", Revision: 70}
+		o.Readiness = model.Readiness{Obstacle: model.ObstacleWitness, Words: say.Detailf("{this node} knows one"), Revision: 70}
 	})
 	if s := decideEmpty(v).Summary; !strings.Contains(s.Do, "If all data is lost, restore a snapshot") {
 		t.Errorf("got %+v, want the advice to restore", s)
@@ -101,7 +102,9 @@ func TestBootstrapObstacles(t *testing.T) {
 		{"damaged", hard, func(v *model.View) { v.Group.Err = "damaged" }},
 		{"c has etcd data of cluster 7", hard, onC(func(o *model.Peer) { o.HasData, o.DataCluster = true, 7 })},
 		{"c possibly has etcd data", hard, onC(func(o *model.Peer) { o.HasData = true })},
-		{"c is full", hard, onC(func(o *model.Peer) { o.Readiness = model.Readiness{Obstacle: hard, Cause: "this node is full"} })},
+		{"c is full", hard, onC(func(o *model.Peer) {
+			o.Readiness = model.Readiness{Obstacle: hard, Words: say.Detailf("{this node} is full")}
+		})},
 		{"c already starts cluster", hard, onC(func(o *model.Peer) { o.Proposal = &model.Proposal{Committed: true} })},
 		{"has the data|b has etcd data of cluster 7", hard, func(v *model.View) { v.Data.Value.Empty, v.Data.Value.Cluster, v.Data.Value.Member = false, 7, 1 }},
 		{"data.mount is not active", hard, func(v *model.View) { v.Data.Value.Mount = "data.mount" }},
@@ -118,7 +121,9 @@ func TestBootstrapObstacles(t *testing.T) {
 		{"b has belonged to cluster 7", witness, func(v *model.View) { v.Group.Value.SetFence(fenceOf(7)) }},
 		{"the backup store of b knows cluster 7", witness, func(v *model.View) { v.Store.Value = model.History{7: {Started: t0}} }},
 		{"b cannot read the backup store: denied", witness, func(v *model.View) { v.Store.Err = "denied" }},
-		{"c knows one", witness, onC(func(o *model.Peer) { o.Readiness = model.Readiness{Obstacle: witness, Cause: "this node knows one"} })},
+		{"c knows one", witness, onC(func(o *model.Peer) {
+			o.Readiness = model.Readiness{Obstacle: witness, Words: say.Detailf("{this node} knows one")}
+		})},
 	} {
 		inStatus, inAnswer, differ := strings.Cut(c.cause, "|")
 		if !differ {

@@ -73,7 +73,7 @@ func TestGateOfOfflineDefrag(t *testing.T) {
 	} {
 		cfg, v := model.DefaultConfig(), aboutToDefragment()
 		change(&cfg, &v)
-		why := protectVoter(newPass(cfg, model.State{}, &v), model.Defragment{Offline: true})
+		why := protectVoter(newPass(cfg, model.State{}, &v), model.Defragment{Offline: true}).String()
 		if (why == "") != (name == "") {
 			t.Errorf("case %q: the gate's objection is %q", name, why)
 		}

@@ -1,10 +1,10 @@
 package policy
 
 import (
-	"fmt"
-	"strings"
+	"cmp"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/join"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -14,7 +14,7 @@ import (
 type refusal struct {
 	reason model.Reason
 	// detail is for operators, and can be empty.
-	detail string
+	detail say.Text
 	// tasks and recheck make the agent notice when the action can run.
 	tasks   []model.Task
 	recheck time.Time
@@ -35,16 +35,16 @@ func gate(p *know.Pass, a model.Action) (refusal, bool) {
 		return refusal{reason: model.Busy}, true
 	}
 	if ownerForbids(p, a) {
-		return refusal{reason: model.EtcdHasOwner, detail: model.OwnerRefusal}, true
+		return refusal{reason: model.EtcdHasOwner, detail: say.Detail(model.OwnerRefusal)}, true
 	}
 	if why, forbids := listForbids(p, a); forbids {
-		return refusal{reason: why.Reason, detail: why.Detail}, true
+		return refusal{reason: why.Reason, detail: why.Text()}, true
 	}
-	if why := protectVoter(p, a); why != "" {
+	if why := protectVoter(p, a); !why.IsEmpty() {
 		return refusal{reason: model.StillVoter, detail: why}, true
 	}
 	if why, forbids := joinForbids(p, a); forbids {
-		return refusal{reason: why.Reason, detail: why.Detail, tasks: why.Tasks}, true
+		return refusal{reason: why.Reason, detail: why.Text(), tasks: why.Tasks}, true
 	}
 	if last := p.View.Last; last.Action != nil && !observedSince(p, unseenSources(p, last.Action), last.Ended) {
 		return refusal{reason: model.Refreshing, tasks: refreshTasks(last.Action.ChangedSources())}, true
@@ -68,10 +68,11 @@ func passGate(p *know.Pass, ver model.Verdict) (model.Verdict, time.Time) {
 	if !refused {
 		return ver, time.Time{}
 	}
-	if r.detail != "" {
-		ver.Detail = strings.TrimPrefix(ver.Detail+"; "+r.detail, "; ")
+	detail := cmp.Or(ver.Text(), r.detail)
+	if ver.Detail != "" && !r.detail.IsEmpty() {
+		detail = say.Detailf("%s; %s", detail, r.detail)
 	}
-	ver.Detail = fmt.Sprintf("%s, %s: %s", ver.Reason, ver.Action.Kind(), ver.Detail)
+	ver = ver.Sayingf("%s, %s: %s", ver.Reason, ver.Action.Kind(), detail)
 	ver.Reason, ver.Action, ver.Tasks = r.reason, nil, append(ver.Tasks, r.tasks...)
 	return ver, r.recheck
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/join"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -44,22 +45,22 @@ func fenceForbidsStart(p *know.Pass) (model.Verdict, bool) {
 	return model.Verdict{}, false
 }
 
-// needsFounding returns why this node must not write the data of an empty cluster, or "" if it can.
-func needsFounding(p *know.Pass) string {
+// needsFounding returns why this node must not write the data of an empty cluster, or nothing if it can.
+func needsFounding(p *know.Pass) say.Text {
 	f, committed := p.Founds()
 	switch {
 	case !committed || !p.GroupIsFresh() || len(join.WithoutFence(p, f.Cluster())) > 0:
-		return "not all nodes have saved the id of a new cluster"
+		return say.Detail("not all nodes have saved the id of a new cluster")
 	case join.HasServed(p, f.Cluster()):
-		return "the cluster has already started"
+		return say.Detail("the cluster has already started")
 	case !p.HasNoData() || !p.EtcdDown():
-		return "this node possibly has etcd data"
+		return say.Detailf("{this node} possibly has etcd data")
 	}
-	return ""
+	return say.Text{}
 }
 
 func notInFence(c model.ClusterID) model.Verdict {
-	return model.Verdict{Reason: model.ClusterUnconfirmed, Detail: "this node's fence does not name cluster " + c.String()}
+	return model.Verdict{Reason: model.ClusterUnconfirmed}.Sayingf("{this node}'s fence does not name cluster %s", c)
 }
 
 // listForbidsChange returns why this node must not change the member list.
@@ -80,7 +81,7 @@ func listForbidsChange(p *know.Pass, a model.Action) (model.Verdict, bool) {
 		// If an operator has taken this node from the other lists, only the other agents know that.
 		confirms := func(o model.Peer) bool { return o.ListHash == g.ListHash && o.Fence.Cluster == p.List.Cluster }
 		if !slices.ContainsFunc(p.RecentPeers(), confirms) {
-			return model.Verdict{Reason: model.AgentsUnreachable, Detail: "no agent of the cluster confirms that this node is on its list"}, true
+			return model.Verdict{Reason: model.AgentsUnreachable}.Sayingf("no agent of the cluster confirms that {this node} is on its list"), true
 		}
 	case model.Promote:
 		m, _ := p.List.Find(a.Member)

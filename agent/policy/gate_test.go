@@ -74,7 +74,7 @@ func TestProtectVoter(t *testing.T) {
 			change(&v)
 		}
 		p := newPass(model.DefaultConfig(), model.State{}, &v)
-		if why := protectVoter(p, c.action); !strings.Contains(why, c.why) || (why == "") != (c.why == "") {
+		if why := protectVoter(p, c.action).String(); !strings.Contains(why, c.why) || (why == "") != (c.why == "") {
 			t.Errorf("case %q: protectVoter returned %q, want a text with %q (empty: the action is allowed)", c.name, why, c.why)
 		}
 		why, refused := gate(p, c.action)

@@ -2,8 +2,8 @@ package policy
 
 import (
 	"cmp"
-	"fmt"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
@@ -19,7 +19,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
 
-// This file decides when a voter may stop. A function that returns a text returns why it may not, or "" if
+// This file decides when a voter may stop. A function that returns a text returns why it may not, or nothing if
 // it may. A voter may stop only if the facts show one of these:
 //
 //   - It no longer votes: another member confirms its removal, or its cluster never began or has
@@ -41,12 +41,12 @@ import (
 // The other rules protect a voter's data: from a start, from the archive, and from a new cluster.
 
 // protectVoter returns why the cluster cannot spare the vote that an action can cost.
-func protectVoter(p *know.Pass, a model.Action) string {
+func protectVoter(p *know.Pass, a model.Action) say.Text {
 	switch cost := a.VoteCost(); {
 	case cost == model.LeavesVotes:
-		return ""
+		return say.Text{}
 	case cost != model.CanCostVote:
-		return "the action does not declare whether it can cost a vote, which is a fault of quorumd"
+		return say.Detail("the action does not declare whether it can cost a vote, which is a fault of quorumd")
 	case p.Config.Role == model.RoleWorker:
 		return disrupt.WorkerVotes(p)
 	}
@@ -78,60 +78,60 @@ func protectVoter(p *know.Pass, a model.Action) string {
 	case model.ReplaceTag:
 		return replacementForbidden(p, a)
 	}
-	return "no rule says when this action may cost a vote, which is a fault of quorumd"
+	return say.Detail("no rule says when this action may cost a vote, which is a fault of quorumd")
 }
 
 // stopForbidden returns why etcd must not be stopped now.
-func stopForbidden(p *know.Pass, a model.StopEtcd) string {
+func stopForbidden(p *know.Pass, a model.StopEtcd) say.Text {
 	switch {
-	case a.Pause && p.CannotStartAgain() != "":
+	case a.Pause && !p.CannotStartAgain().IsEmpty():
 		return p.CannotStartAgain()
 	case a.Pause:
 		return needsPlan(p, election.OwnAttempt(p))
 	case join.MayStopWrongEtcd(p), p.IsFencedOff(p.ID.Cluster):
-		return ""
+		return say.Text{}
 	case p.Record().Recovery.UnderWay():
-		return "" // the agent starts a recovery only after a proof that the quorum is permanently lost
+		return say.Text{} // the agent starts a recovery only after a proof that the quorum is permanently lost
 	}
 	return stillVotes(p)
 }
 
 // completionForbidden returns why a hook must stay open. After each hook, AWS can stop the machine,
 // unless the hook lets a launch continue.
-func completionForbidden(p *know.Pass, a model.CompleteHook) string {
+func completionForbidden(p *know.Pass, a model.CompleteHook) say.Text {
 	state, _ := p.LifecycleState()
 	if a.Result != model.Abandon && model.OpenTransition(state) == model.TransitionLaunching {
-		return ""
+		return say.Text{}
 	}
 	return stillVotes(p)
 }
 
 // removalForbidden returns why a member must not be removed. The removal of a learner fails if that
 // member has become a voter.
-func removalForbidden(p *know.Pass, a model.RemoveMember) string {
+func removalForbidden(p *know.Pass, a model.RemoveMember) say.Text {
 	if a.Learner {
-		return ""
+		return say.Text{}
 	}
 	if !p.MayRemove(a.Member) {
-		return fmt.Sprintf("no healthy majority is known to remain without member %s", a.Member)
+		return say.Detailf("no healthy majority is known to remain without member %s", a.Member)
 	}
 	if why, forbids := p.LinksForbidRemoval(a.Member); forbids && !endsSoon(p, a.Member) {
-		return why.Detail
+		return why.Text()
 	}
 	return needsOperator(p, a.Member)
 }
 
 // needsOperator returns why this node must not remove another node's voter. Where nothing proves that a machine
 // is dead, that needs an operator's request, and the lock.
-func needsOperator(p *know.Pass, id model.MemberID) string {
+func needsOperator(p *know.Pass, id model.MemberID) say.Text {
 	own, _ := p.OwnMember()
 	switch m, _ := p.List.Find(id); {
 	case p.Config.Platform.ProvesDeath || id == own.ID:
-		return ""
+		return say.Text{}
 	case !leave.IsRequested(p, id):
-		return fmt.Sprintf("no operator has taken the node of member %s from the list, and waits for its removal", id)
+		return say.Detailf("no operator has taken the node of member %s from the list, and waits for its removal", id)
 	case leave.NeedsNoSlot(p, m):
-		return ""
+		return say.Text{}
 	}
 	return needsLock(p, model.LockForRemoval)
 }
@@ -149,23 +149,23 @@ func endsSoon(p *know.Pass, id model.MemberID) bool {
 
 // replacementForbidden returns why the group's tag must not name another cluster. After that change,
 // no member of the old cluster starts again.
-func replacementForbidden(p *know.Pass, a model.ReplaceTag) string {
+func replacementForbidden(p *know.Pass, a model.ReplaceTag) say.Text {
 	switch {
 	case !p.Record().Recovery.UnderWay() && recovery.GroupHasNoMember(p):
-		return "" // no node of the group has a member, so a node without data follows the chain of clusters
+		return say.Text{} // no node of the group has a member, so a node without data follows the chain of clusters
 	case recovery.HasReturnedData(p) && a.New == p.View.Data.Value.Cluster:
-		return "" // the backup store shows that this cluster is the newest one
+		return say.Text{} // the backup store shows that this cluster is the newest one
 	case fence.IsWrongTag(p, a.Old), recovery.SuccessorOn(p) != "":
-		return "" // the old cluster was already replaced, or is another group's
+		return say.Text{} // the old cluster was already replaced, or is another group's
 	}
 	return needsRecovery(p)
 }
 
-// defragForbidden returns why this node's member must not be defragmented now, or "" if it can be
+// defragForbidden returns why this node's member must not be defragmented now, or nothing if it can be
 // defragmented.
-func defragForbidden(p *know.Pass, a model.Defragment) string {
+func defragForbidden(p *know.Pass, a model.Defragment) say.Text {
 	if why := defrag.NoRoom(p); why != "" {
-		return why
+		return say.Detail(why)
 	}
 	if a.Offline {
 		return cmp.Or(needsLock(p, model.LockForDefrag), p.CannotStartAgain(), needsOtherVoters(p), needsLinks(p))
@@ -177,17 +177,17 @@ func defragForbidden(p *know.Pass, a model.Defragment) string {
 }
 
 // changeForbidden returns why etcd must not be restarted for a change now.
-func changeForbidden(p *know.Pass, a model.ApplyChange) string {
+func changeForbidden(p *know.Pass, a model.ApplyChange) say.Text {
 	obstacle, _ := restart.Obstacle(p)
 	if a.Corrects {
-		return cmp.Or(p.CannotStartAgain(), obstacle.Detail, restart.WhyKeepRunning(p, p.Config.FreshWithin))
+		return cmp.Or(p.CannotStartAgain(), obstacle.Text(), restart.WhyKeepRunning(p, p.Config.FreshWithin))
 	}
-	return cmp.Or(needsLock(p, model.LockForChange), p.CannotStartAgain(), obstacle.Detail, needsLinks(p))
+	return cmp.Or(needsLock(p, model.LockForChange), p.CannotStartAgain(), obstacle.Text(), needsLinks(p))
 }
 
 // fallBackForbidden returns why etcd must not be started without its change now. A unit without a process has
 // no vote to lose. An etcd that runs can vote although it does not serve.
-func fallBackForbidden(p *know.Pass, a model.FallBack) string {
+func fallBackForbidden(p *know.Pass, a model.FallBack) say.Text {
 	if a.Hangs {
 		return cmp.Or(p.CannotStartAgain(), restart.WhyKeepRunning(p, p.Config.FreshWithin))
 	}
@@ -195,53 +195,53 @@ func fallBackForbidden(p *know.Pass, a model.FallBack) string {
 }
 
 // needsLinks returns why too few of the other voters reach each other to do without this node's voter.
-func needsLinks(p *know.Pass) string {
+func needsLinks(p *know.Pass) say.Text {
 	why, _ := disrupt.LinksForbidStop(p, p.Own)
-	return why.Detail
+	return why.Text()
 }
 
-// needsOtherVoters returns why the cluster cannot spare this node's voter for a while. It returns ""
+// needsOtherVoters returns why the cluster cannot spare this node's voter for a while. It returns nothing
 // if all other voters are healthy, and are a quorum.
-func needsOtherVoters(p *know.Pass) string {
+func needsOtherVoters(p *know.Pass) say.Text {
 	total, others := p.CountVoters(p.Config.FreshWithin, func(m model.Member) bool { return m.ID != p.Own })
 	if !p.ListIsFresh() || others < total-1 || others < model.Quorum(total) {
-		return fmt.Sprintf("%d other voters are known to be healthy, in a cluster of %d", others, total)
+		return say.Detailf("%d other voters are known to be healthy, in a cluster of %d", others, total)
 	}
-	return ""
+	return say.Text{}
 }
 
-// startForbidden returns why etcd must not be started now, or "" if it can be started.
-func startForbidden(p *know.Pass) string {
+// startForbidden returns why etcd must not be started now, or nothing if it can be started.
+func startForbidden(p *know.Pass) say.Text {
 	r := p.Record()
 	if p.Unmounted() {
-		return p.NotMounted()
+		return say.Detail(p.NotMounted())
 	}
 	if p.WrongStart() != nil {
 		return p.WrongStartText()
 	}
 	if r.Recovery.UnderWay() && r.Cluster == r.Recovery.Lost {
-		return fmt.Sprintf("this node's data is of cluster %s, which is being replaced by a new cluster", r.Cluster)
+		return say.Detailf("{this node}'s data is of cluster %s, which is being replaced by a new cluster", r.Cluster)
 	}
 	if p.GroupHasNewCluster() {
-		return fmt.Sprintf("this node's data is of cluster %s, and the group now has cluster %s: to join cluster %[2]s, run: quorumd restore --join", r.Cluster, p.List.Cluster)
+		return say.Detailf("{this node}'s data is of cluster %s, and the group now has cluster %s: to join cluster %s, run: quorumd restore --join", r.Cluster, p.List.Cluster, p.List.Cluster)
 	}
 	u := p.View.Unit
 	if isDownOrStopping := u.Value.Down() || u.Value.Active == "deactivating"; !u.Known() || !isDownOrStopping {
-		return "etcd runs already, and this action would restart it"
+		return say.Detail("etcd runs already, and this action would restart it")
 	}
-	return ""
+	return say.Text{}
 }
 
-// needsAgreement returns why etcd must not be restarted now, or "" if it can be restarted. To
+// needsAgreement returns why etcd must not be restarted now, or nothing if it can be restarted. To
 // restart only its own unresponsive member, this node needs the lock. For any other restart, a
 // majority must publish the restart plan.
-func needsAgreement(p *know.Pass, a model.RestartEtcd) string {
-	if why := p.CannotStartAgain(); why != "" {
+func needsAgreement(p *know.Pass, a model.RestartEtcd) say.Text {
+	if why := p.CannotStartAgain(); !why.IsEmpty() {
 		return why
 	}
 	if a.Plan == election.SingleRestart {
 		if _, rebooted := election.SlotAfterReboot(p); rebooted {
-			return ""
+			return say.Text{}
 		}
 		return needsLock(p, model.LockForRestart)
 	}
@@ -253,14 +253,14 @@ func needsAgreement(p *know.Pass, a model.RestartEtcd) string {
 }
 
 // stillVotes returns why this node's member is possibly a voter that a cluster still needs.
-func stillVotes(p *know.Pass) string {
-	if p.MemberUnclear != "" {
+func stillVotes(p *know.Pass) say.Text {
+	if !p.MemberUnclear.IsEmpty() {
 		return p.MemberUnclear
 	}
 	if hasNoVote(p) || endsWithGroup(p) {
-		return ""
+		return say.Text{}
 	}
-	return fmt.Sprintf("no other member confirms that %s was removed", p.ID)
+	return say.Detailf("no other member confirms that %s was removed", p.ID)
 }
 
 // hasNoVote reports whether this node certainly has no vote in a cluster that can serve.
@@ -306,47 +306,47 @@ func hasLeftStopped(p *know.Pass) bool {
 }
 
 // dataInUse returns why the data directory must not be archived, for example because it possibly
-// belongs to a voter. It returns "" if the directory can be archived.
-func dataInUse(p *know.Pass) string {
+// belongs to a voter. It returns nothing if the directory can be archived.
+func dataInUse(p *know.Pass) say.Text {
 	d := p.View.Data
 	id := model.Identity{Member: d.Value.Member, Cluster: d.Value.Cluster}
 	m, listed := p.List.Find(id.Member)
 	copied := p.IsCopy() || listed && p.BelongsElsewhere(m)
 	switch {
 	case !d.Known() && !verify.GivesUpFiles(p):
-		return "the data directory cannot be read"
+		return say.Detail("the data directory cannot be read")
 	case !p.EtcdStopped():
-		return "etcd is not stopped"
+		return say.Detail("etcd is not stopped")
 	case p.Unmounted():
-		return p.NotMounted()
+		return say.Detail(p.NotMounted())
 	case verify.GivesUpFiles(p), recovery.ClusterReplaced(p), recovery.NewDataUnneeded(p):
-		return ""
+		return say.Text{}
 	}
 	if why := witness.AttachedHere(p); why != "" {
-		return why
+		return say.Detail(why)
 	}
 	if !d.Value.Empty && !copied && !p.WasRemoved(id) {
-		return fmt.Sprintf("no other member confirms that %s was removed", id)
+		return say.Detailf("no other member confirms that %s was removed", id)
 	}
-	return ""
+	return say.Text{}
 }
 
 // needsRecovery returns why this node must not replace its cluster with a new cluster now. It
-// returns "" if the node can replace the cluster.
-func needsRecovery(p *know.Pass) string {
+// returns nothing if the node can replace the cluster.
+func needsRecovery(p *know.Pass) say.Text {
 	if !p.Record().Recovery.UnderWay() || !p.EtcdStopped() {
-		return "etcd still runs, or there is no proof that the quorum is permanently lost"
+		return say.Detail("etcd still runs, or there is no proof that the quorum is permanently lost")
 	}
-	return ""
+	return say.Text{}
 }
 
-// needsPlan returns why etcd must not be restarted for the plan e now, or "" if it can be
+// needsPlan returns why etcd must not be restarted for the plan e now, or nothing if it can be
 // restarted. This node must have begun its part in the plan, and a majority must publish the plan.
-func needsPlan(p *know.Pass, e *model.RestartAttempt) string {
+func needsPlan(p *know.Pass, e *model.RestartAttempt) say.Text {
 	if !e.Open() || e.Step != model.StepInProgress || !election.MajorityPublishes(p, &e.Plan) {
-		return "no majority agrees to restart etcd"
+		return say.Detail("no majority agrees to restart etcd")
 	}
-	return ""
+	return say.Text{}
 }
 
 // anyLock stands for a slot of the lock with any reason.
@@ -354,11 +354,11 @@ const anyLock model.LockReason = ""
 
 // needsLock returns why this node must not begin a disruption now. The node must hold the lock for
 // the reason r, and must have marked it as in progress.
-func needsLock(p *know.Pass, r model.LockReason) string {
+func needsLock(p *know.Pass, r model.LockReason) say.Text {
 	h, held := p.OwnLock()
 	isForThis := r == anyLock || h.Reason == r
 	if !held || !isForThis || h.Phase != model.InProgress {
-		return "this node does not hold the lock for this action, or has not set it to in progress"
+		return say.Detailf("{this node} does not hold the lock for this action, or has not set it to in progress")
 	}
-	return ""
+	return say.Text{}
 }

@@ -83,7 +83,7 @@ func TestIdentify(t *testing.T) {
 		v := steady()
 		c.change(&v)
 		p := newPass(withoutComparisons(), model.State{}, &v)
-		if p.ID != c.want || p.Own != c.want.Member || !strings.Contains(p.MemberUnclear, c.unclear) || (p.MemberUnclear == "") != (c.unclear == "") {
+		if p.ID != c.want || p.Own != c.want.Member || !strings.Contains(p.MemberUnclear.String(), c.unclear) || p.MemberUnclear.IsEmpty() != (c.unclear == "") {
 			t.Errorf("case %q: got %s and the explanation %q, want %s and an explanation with %q (empty: none)", c.name, p.ID, p.MemberUnclear, c.want, c.unclear)
 		}
 	}

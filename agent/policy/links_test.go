@@ -104,7 +104,7 @@ func TestGateNeedsLinks(t *testing.T) {
 			if cut {
 				cutOthers(&v)
 			}
-			if why := protectVoter(newPass(withoutComparisons(), model.State{}, &v), a); (why != "") != cut {
+			if why := protectVoter(newPass(withoutComparisons(), model.State{}, &v), a).String(); (why != "") != cut {
 				t.Errorf("%s, cut = %t: the gate says %q", a.Kind(), cut, why)
 			}
 		}

@@ -40,7 +40,7 @@ func TestMissingMountClosesGate(t *testing.T) {
 	v := unmountedNode()
 	p := newPass(model.DefaultConfig(), model.State{}, &v)
 	for _, a := range []model.Action{model.StartEtcd{}, model.RestartEtcd{}, model.StopEtcd{Pause: true}, model.ArchiveData{}} {
-		if why := protectVoter(p, a); !strings.Contains(why, "is not mounted") {
+		if why := protectVoter(p, a).String(); !strings.Contains(why, "is not mounted") {
 			t.Errorf("%s: got the refusal %q, want the missing mount", a.Kind(), why)
 		}
 	}

@@ -2,7 +2,6 @@ package policy
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
@@ -72,8 +71,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 				ver.Action = nil
 			}
 		}
-		ver.Detail = strings.TrimSuffix(ver.Detail, ": ") // some details end with an error, which can be empty
-		d.Verdicts[c.name] = ver
+		d.Verdicts[c.name] = ver.Saying(ver.Text().Trimmed())
 	}
 	var comparison []model.Task
 	d.Verdicts[model.ConcernVerify], comparison = verify.Conclude(p, d.Verdicts[model.ConcernVerify])
@@ -89,7 +87,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 		d.Tasks = append(d.Tasks, model.UploadLog{})
 	}
 	d.Readiness = join.Readiness(p)
-	d.NoRestart = restart.Refusal(p)
+	d.NoRestart = restart.Refusal(p).String()
 	d.Interrupt = defrag.Interrupt(p)
 	d.Writes = report.RecordWrites(p, d.Tasks)
 	d.Warnings, d.Recovered = report.Warnings(p, d.Verdicts[model.ConcernJoin].Question), recovery.Recovered(p)

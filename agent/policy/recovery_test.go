@@ -584,7 +584,7 @@ func TestOldDataNeverStarts(t *testing.T) {
 	v.Record.Recovery = &model.Recovery{Lost: v.Record.Cluster, Agreed: true, End: model.LogEnd{Term: 5, Index: 100}}
 	v.Unit.Value = model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}
 	p := newPass(cfg, st, &v)
-	if why := protectVoter(p, model.StartEtcd{}); why == "" {
+	if why := protectVoter(p, model.StartEtcd{}); why.IsEmpty() {
 		t.Error("protectVoter allows StartEtcd with the data of the lost cluster, want it to be blocked")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/status"
@@ -26,6 +27,9 @@ func TestSituations(t *testing.T) {
 			first, second := string(d.Summary.State)+": "+d.Summary.Text(), d.Summary.Do+": "+d.Summary.Command
 			if strings.ContainsAny(first+second, "{}") {
 				t.Errorf("a value is missing:\n%s\n%s", first, second)
+			}
+			if there := d.Summary.Line().From("i-1").String() + "\n" + d.Summary.From("i-1").Do; strings.Contains(strings.ToLower(there), "this node") {
+				t.Errorf("another node would speak of itself:\n%s", there)
 			}
 			if row.Name != name || !regexp.MustCompile(c.first).MatchString(first) || !regexp.MustCompile(c.second).MatchString(second) {
 				t.Errorf("got the situation %s:\n%s\n%s\nwant lines that match %q and %q", row.Name, first, second, c.first, c.second)
@@ -101,7 +105,7 @@ func (s *scene) thirdCrashes() { changePeer(&s.view, "i-3", func(o *model.Peer) 
 
 func (s *scene) thirdReports(u model.Urgency) {
 	changePeer(&s.view, "i-3", func(o *model.Peer) {
-		o.Fault = model.Fault{Urgency: u, Reason: model.CannotJoin, Cause: "this node has a fault", Step: model.Decide("Repair this node", model.Command{})}
+		o.Fault = model.NewFault(u, model.CannotJoin, say.Detailf("{this node} has a fault"), model.Decide("Repair this node", model.Command{}))
 	})
 }
 

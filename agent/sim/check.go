@@ -93,6 +93,9 @@ const (
 	RecheckCorrect Invariant = "RecheckCorrect"
 )
 
+// OwnNodeMarked requires that a text which another node can show speaks of its own node only by a mark of package say.
+const OwnNodeMarked Invariant = "OwnNodeMarked"
+
 // Violation is one broken invariant.
 type Violation struct {
 	Invariant Invariant

@@ -185,6 +185,7 @@ func (a *agent) pass() {
 		a.w.decided(v, w)
 	}
 	d := w.Decision
+	a.checkMarks(&d)
 	a.publishSummary(d.Summary)
 	a.publishReadiness(d.Readiness)
 	if a.space != d.Space {

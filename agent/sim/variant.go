@@ -56,6 +56,7 @@ func Variants() []Variant {
 		{Name: "data of a stopped member archived", Invariant: DataKept, Decide: archiveStopped},
 		{Name: "copied disk treated as the node's own", Invariant: OneProcess, View: ownCopy},
 		{Name: "lost quorum reported as healthy", Invariant: QuietAfterLoss, Decide: reportHealthy},
+		{Name: "finished sentence about this node", Invariant: OwnNodeMarked, Decide: dropMarks},
 		{Name: "other groups ignored", Invariant: OneCluster, View: ownGroupOnly},
 		{Name: "Spot interruptions ignored", Invariant: LossUnavoidable, View: noSpot},
 		{Name: "detached instances ignored", Invariant: LossUnavoidable, View: noDetached, Decide: noTagged},

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/core"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy"
 )
@@ -95,6 +96,7 @@ func (w *world) simulate() Result {
 // world is the whole simulation.
 type world struct {
 	changes changes
+	marked  map[say.Text]bool // the texts that have passed checkMarks
 
 	opt   Options
 	now   time.Duration // the virtual time
@@ -191,6 +193,7 @@ func newWorld(o Options) *world {
 		decide:     policy.Next,
 		follower:   newFollower(),
 		reasons:    make(map[model.Reason]bool),
+		marked:     make(map[say.Text]bool),
 	}
 	if v := o.Variant; v != nil {
 		w.opt.Recover, w.opt.Restore = o.Recover || v.Recover, o.Restore || v.Restore

@@ -75,7 +75,7 @@ func below(path, dir string) bool { return path == dir || strings.HasPrefix(path
 // their functions are still forbidden, for example time.Now (see impureCalls).
 var purePackages = []string{
 	"cmp", "crypto/sha1", "crypto/sha256", "encoding/binary", "encoding/hex", "errors", "fmt",
-	"iter", "maps", "math", "math/bits", "net/netip", "net/url", "slices", "sort", "strconv", "strings", "time", "unicode", "unicode/utf8",
+	"iter", "maps", "math", "math/bits", "net/netip", "net/url", "regexp", "slices", "sort", "strconv", "strings", "time", "unicode", "unicode/utf8",
 }
 
 // impureCalls lists the forbidden functions of the packages in purePackages.

@@ -45,18 +45,11 @@ func literals(f *ast.File) (sought, written []*ast.BasicLit) {
 	return sought, written
 }
 
-// TestNoCodeReadsOurWording checks that neither the product nor the simulator looks for words that one of our own
-// texts has. A better wording would then change what they do.
-func TestNoCodeReadsOurWording(t *testing.T) {
-	allowed := []string{
-		"this node", "This node", "this instance", "{this instance}", // a part of the published format, see package say
-		"deadline exceeded", "handshake failed", "error reading server preface", "failed to verify flags", // Go, gRPC and etcd write these
-	}
-	all, fset := list(t), token.NewFileSet()
+// productFiles parses the files of the binary and of further packages. The keys are their paths in the repository.
+func productFiles(t *testing.T, fset *token.FileSet, more ...string) map[string]*ast.File {
+	all, files := list(t), map[string]*ast.File{}
 	binary := module + "/cmd/quorumd"
-	var sought []*ast.BasicLit
-	var ours strings.Builder
-	for _, path := range append(all[binary].Deps, binary, module+"/agent/sim") {
+	for _, path := range slices.Concat(all[binary].Deps, more, []string{binary}) {
 		if !below(path, module) {
 			continue
 		}
@@ -65,16 +58,35 @@ func TestNoCodeReadsOurWording(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			more, written := literals(f)
+			files[strings.TrimPrefix(path, module+"/")+"/"+name] = f
+		}
+	}
+	return files
+}
+
+// TestNoCodeReadsOurWording checks that neither the product nor the simulator looks for words that one of our own
+// texts has. A better wording would then change what they do.
+func TestNoCodeReadsOurWording(t *testing.T) {
+	foreign := []string{"deadline exceeded", "handshake failed", "error reading server preface", "failed to verify flags"} // Go, gRPC and etcd write these
+	exempt := []string{
+		"agent/model/deprecated.go", // turns marks into those of a released type
+		"agent/sim/check_marks.go",  // finds sentences that lack a mark
+	}
+	fset := token.NewFileSet()
+	var sought []*ast.BasicLit
+	var ours strings.Builder
+	for name, f := range productFiles(t, fset, module+"/agent/sim") {
+		more, written := literals(f)
+		if !slices.Contains(exempt, name) {
 			sought = append(sought, more...)
-			for _, lit := range written {
-				ours.WriteString(lit.Value)
-			}
+		}
+		for _, lit := range written {
+			ours.WriteString(lit.Value)
 		}
 	}
 	for _, lit := range sought {
 		text, _ := strconv.Unquote(lit.Value) // a parsed file has valid strings
-		if twoWords.MatchString(text) && strings.Contains(ours.String(), text) && !slices.Contains(allowed, text) {
+		if twoWords.MatchString(text) && strings.Contains(ours.String(), text) && !slices.Contains(foreign, text) {
 			t.Errorf("%s: %q is a part of our own texts; decide by a value, such as a reason or a wrapped error", fset.Position(lit.Pos()), text)
 		}
 	}

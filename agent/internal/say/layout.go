@@ -7,8 +7,8 @@ import (
 
 // String returns the whole text.
 func (t Text) String() string {
-	if t.IsEmpty() {
-		return ""
+	if t.IsFinished() && t.values == nil {
+		return t.words
 	}
 	return layOut(t).String()
 }
@@ -82,6 +82,13 @@ func (l *layout) add(t, self Text, in int) {
 			}
 			l.add(clause, self, own)
 		}
+	case t.kind == detail && values != nil: // one piece, so that a short line treats all details alike
+		start := layout{parts: []part{{}}, steps: l.steps}
+		for _, v := range values {
+			start.add(v, self, 0)
+		}
+		l.steps = start.steps
+		l.write(in, detail, start.String()+t.words)
 	case values != nil:
 		words := values[0].words
 		for i, name := range values[1:] {
@@ -92,10 +99,6 @@ func (l *layout) add(t, self Text, in int) {
 			}
 		}
 		l.pieces = append(l.pieces, piece{in, node, words, values})
-	case (t.kind == detail || t.kind == failure) && !self.IsEmpty():
-		// These terms are the only marks of a finished sentence, see the comment of the package.
-		name := self.String()
-		l.write(in, t.kind, strings.NewReplacer("this node", name, "This node", name, "this instance", name).Replace(t.words))
 	default:
 		l.write(in, t.kind, t.words)
 	}

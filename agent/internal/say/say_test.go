@@ -22,7 +22,11 @@ func TestString(t *testing.T) {
 		{Phrase("{node} fails").With(), "{node} fails"},
 		{Phrase("{error}").With(Error("open {node} [x] <y>")), "open {node} [x] <y>"},
 		{Phrase("{This node} fails, so stop {this instance}").With(), "This node fails, so stop this instance"},
-		{Phrase("{This node} fails[: {text}]").With(Detail("this node is full")).From("a"), "a fails: a is full"},
+		{Phrase("{This node} fails[: {text}]").With(Detailf("{this node} is full")).From("a"), "a fails: a is full"},
+		{Phrase("{text}; {error}").With(Detail("this node is full"), Error("this instance ends")).From("a"), "this node is full; this instance ends"},
+		{Detailf("%d of %q: %s", 3, "x", Phrase("{This node} fails").With()), `3 of "x": This node fails`},
+		{Detailf("{this instance} has %s, and %s", "{this node} 100%s", Detailf("{this node} ends: %s", "")).Trimmed().From("a"), "a has {this node} 100%s, and a ends"},
+		{FromEarlierRelease("This node is 100% [full], so stop this instance").From("a"), "a is 100% [full], so stop a"},
 		{Phrase("{nodes}; {nodes2}").With(Nodes([]string{"a", "b", "c"}), Commas([]string{"a", "b"})), "a, b and c; a, b"},
 		{Join(Text{}, Name("x"), Detail(""), Name("y")), "x; y"},
 	} {
@@ -40,8 +44,11 @@ func TestMerge(t *testing.T) {
 	slow := func(node string, d time.Duration) Statement {
 		return Statement{node, Phrase("the disk of {node} is slow (a sync takes {duration})").With(Node(node), Duration(d))}
 	}
-	empty := func(node string) Statement { return Statement{node, Detail("this node has no data").From(node)} }
-	got := Join(Merge([]Statement{slow("a", time.Second), empty("d"), slow("b", time.Second), slow("c", time.Minute), empty("e")})...).String()
+	empty := func(node string) Statement {
+		return Statement{node, Detailf("{this node} has no %s", "data").From(node)}
+	}
+	earlier := Statement{"e", FromEarlierRelease("this node has no data").From("e")}
+	got := Join(Merge([]Statement{slow("a", time.Second), empty("d"), slow("b", time.Second), slow("c", time.Minute), earlier})...).String()
 	if want := "the disk of a and b is slow (a sync takes 1s); each of d and e has no data; the disk of c is slow (a sync takes 1m0s)"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -54,6 +61,14 @@ func TestEqualSentences(t *testing.T) {
 		if of("a") != of("b") {
 			t.Errorf("%q differs between two nodes", of("a"))
 		}
+	}
+}
+
+// TestFitOfMarkedDetail checks that a mark does not change how a detail is shortened.
+func TestFitOfMarkedDetail(t *testing.T) {
+	const rest = " cannot read its list of nodes, because the server of the names does not respond"
+	if got, want := Detailf("{this node}%s", rest).From("a").Fit(50), Detail("a"+rest).Fit(50); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

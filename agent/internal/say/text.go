@@ -1,9 +1,9 @@
 // Package say keeps a sentence as data until it is printed: a phrase, and typed values such as nodes and figures.
 // So a sentence can be shortened, merged with others, and shown on another node without regard to its wording.
 //
-// A [Detail] or an [Error] is a finished sentence without such data. It is only shortened at its spaces, and
-// another node puts a name in the place of "this node" and "this instance". The released agents do the same with
-// each text that they read, so these two terms belong to the published format.
+// A text that another node can show speaks of its own node only by a mark, in a [Phrase] or with [Detailf]. No
+// node changes the words of a [Detail] or an [Error]. Agents of earlier releases read only the printed text, and look
+// for "this node" and "this instance" in it, so a mark has one of these two names.
 package say
 
 import (
@@ -69,7 +69,7 @@ const (
 	phrase  = ""
 	clauses = "clauses" // its words are the separator
 	from    = "from"    // its values are a node, and what that node has said
-	detail  = "detail"
+	detail  = "detail"  // its values stand before its words
 	failure = "error"
 	node    = "node"
 	nodes   = "nodes" // its words stand before the last name
@@ -137,23 +137,6 @@ func listOf[S ~string](names []S, last string) Text {
 
 // Error fills {error}. A short line keeps its last words, because these say why something has failed.
 func Error(text string) Text { return Text{kind: failure, words: text} }
-
-// Detail fills {text} with a finished sentence, as from an adapter or from an agent of an earlier release. A short
-// line keeps whole words at both of its ends.
-func Detail(sentence string) Text {
-	if sentence == "" {
-		return Text{}
-	}
-	return Text{kind: detail, words: sentence}
-}
-
-// Or returns the text, or else the finished sentence.
-func (t Text) Or(sentence string) Text {
-	if t.IsEmpty() {
-		return Detail(sentence)
-	}
-	return t
-}
 
 // Join puts semicolons between the texts that are not empty. A short line leaves out the later ones.
 func Join(all ...Text) Text { return JoinBy("; ", all...) }

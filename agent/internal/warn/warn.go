@@ -22,24 +22,24 @@ func (w *List) Add(p *problem.Problem, values ...say.Text) {
 
 // AddAs adds a warning whose cause or step is that of another problem.
 func (w *List) AddAs(name string, cause say.Text, step model.NextStep) {
-	w.All = append(w.All, model.Warning{Name: name, Detail: detailOf(cause, step), Cause: cause, Step: step})
+	detail := detailOf(cause, say.Detail(lowerFirst(step.Do)), step.Command)
+	w.All = append(w.All, model.Warning{Name: name, Detail: detail.String(), Cause: cause, Step: step})
 }
 
-func detailOf(cause say.Text, step model.NextStep) string {
-	detail := cause.String()
-	if step.Do != "" {
-		detail += "; " + strings.ToLower(step.Do[:1]) + step.Do[1:]
-	}
-	if step.Command != "" {
-		detail += ": " + step.Command
-	}
-	return detail
+func detailOf(cause, do say.Text, command string) say.Text {
+	return say.JoinBy(": ", say.Join(cause, do), say.Detail(command))
+}
+
+func lowerFirst[S ~string](s S) S {
+	n := min(1, len(s))
+	return S(strings.ToLower(string(s[:n]))) + s[n:]
 }
 
 // Last returns the warning that was just added.
 func (w *List) Last() *model.Warning { return &w.All[len(w.All)-1] }
 
 // Describe returns a warning's cause and step as the detail of a verdict.
-func Describe(cfg model.Config, p *problem.Problem, values ...say.Text) string {
-	return detailOf(p.Cause.With(values...), cfg.Advise(p.Step, values...))
+func Describe(cfg model.Config, p *problem.Problem, values ...say.Text) say.Text {
+	do := lowerFirst(p.Step.On(cfg.Platform.Words).Do).With(values...)
+	return say.Detailf("%s", detailOf(p.Cause.With(values...), do, cfg.Advise(p.Step, values...).Command))
 }

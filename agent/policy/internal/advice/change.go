@@ -13,9 +13,9 @@ import (
 func changeFault(p *know.Pass) model.Fault {
 	switch c := p.View.Change.Value; {
 	case c.NewConfig:
-		return fault(p, model.BlocksUpdates, problem.CorrectionUnread, say.Detail(restart.FailureText(c)))
+		return fault(p, model.BlocksUpdates, problem.CorrectionUnread, restart.FailureText(c))
 	case c.Failure != "":
-		return fault(p, model.BlocksUpdates, problem.FellBack, say.Detail(restart.FailureText(c)))
+		return fault(p, model.BlocksUpdates, problem.FellBack, restart.FailureText(c))
 	}
 	if why, _ := restart.Obstacle(p); why.Reason == model.ChangeUnsafe {
 		return explained(p, model.BlocksUpdates, problem.ChangeUnsafe, why)
@@ -26,7 +26,7 @@ func changeFault(p *know.Pass) model.Fault {
 // ChangeWarning warns while etcd runs after a fallback, which would otherwise hide the fault from the alerts.
 func ChangeWarning(p *know.Pass, w *warn.List) {
 	if c := p.View.Change.Value; c.Failure != "" {
-		w.Add(problem.ChangeFailed, say.Detail(restart.FailureText(c)))
+		w.Add(problem.ChangeFailed, restart.FailureText(c))
 	}
 }
 
@@ -37,20 +37,20 @@ func failsWithChange(p *know.Pass) model.Fault {
 		return model.Fault{}
 	}
 	_, why := whyUnitFails(p)
-	return fault(p, model.BlocksMember, problem.FailsWithChange, why, say.Name(restart.Brief(p.View.Change.Value.Unproven)), say.Detail(restart.WhyNoFallback(p)))
+	return fault(p, model.BlocksMember, problem.FailsWithChange, why, say.Name(restart.Brief(p.View.Change.Value.Unproven)), restart.WhyNoFallback(p))
 }
 
 // runsWithChange returns the fault of an etcd that runs with a change, and does not work. It returns zero if
 // the cause is empty.
-func runsWithChange(p *know.Pass, u model.Urgency, cause string) model.Fault {
-	if cause == "" {
+func runsWithChange(p *know.Pass, u model.Urgency, cause say.Text) model.Fault {
+	if cause.IsEmpty() {
 		return model.Fault{}
 	}
 	switch waits, why := restart.CorrectionObstacle(p); {
-	case why != "":
-		return fault(p, u, problem.CorrectionWaits, say.Detail(cause), say.Detail(why))
+	case !why.IsEmpty():
+		return fault(p, u, problem.CorrectionWaits, cause, why)
 	case waits:
-		return fault(p, u, problem.CorrectionBegins, say.Detail(cause))
+		return fault(p, u, problem.CorrectionBegins, cause)
 	}
-	return fault(p, u, problem.RunsWithChange, say.Detail(cause), say.Detail(restart.WhyNoFallback(p)))
+	return fault(p, u, problem.RunsWithChange, cause, restart.WhyNoFallback(p))
 }

@@ -41,7 +41,7 @@ func fault(p *know.Pass, u model.Urgency, of *problem.Problem, values ...say.Tex
 
 // explained returns a fault with the verdict's reason and remedy, or with the steps that quorumd explain has for it.
 func explained(p *know.Pass, u model.Urgency, effect *problem.Problem, why model.Verdict) model.Fault {
-	f := fault(p, u, effect, say.Reason(why.Reason), say.Detail(why.Detail), model.Explain(why.Reason).Value())
+	f := fault(p, u, effect, say.Reason(why.Reason), why.Text(), model.Explain(why.Reason).Value())
 	f.Reason, f.Step = why.Reason, cmp.Or(why.Remedy, f.Step)
 	return f
 }
@@ -62,11 +62,11 @@ func (a *Adviser) dataFault(s model.Summary) model.Fault {
 	}
 	switch start, recovery := a.View.Outcomes[model.StartEtcd{}.Key()], a.Election().Recovery; {
 	case a.WrongStart() != nil:
-		return blocks(problem.WrongEtcd, say.Detail(a.WrongStartText()))
+		return blocks(problem.WrongEtcd, a.WrongStartText())
 	case a.Unmounted():
 		return blocks(problem.DataNotMounted, say.File(a.View.Data.Value.Unmounted))
 	case recovery.Fails && a.CanRecover():
-		return recovers(blocks(problem.Recovering, say.Detail(recovery.Text)))
+		return recovers(blocks(problem.Recovering, recovery.Words))
 	case a.IsWrong(a.Own) && s.Healthy > 0 && staysOutOfService(a.Pass):
 		return blocks(problem.WrongInStandby, say.Name(a.View.Lifecycle.Value))
 	case s.Healthy == 0 && a.hangsWithoutRestart():
@@ -204,7 +204,7 @@ func (a *Adviser) leaveFault(s model.Summary) model.Fault {
 	ver := a.Leaving()
 	hasOtherData := a.HasList && a.ID.Cluster != 0 && a.ID.Cluster != a.List.Cluster
 	isStuck := ver.Reason == model.MembersUnavailable && hasOtherData && s.Healthy > 0
-	if !isStuck || !a.Lasts("this node does not leave", waits.JoinsWithin) {
+	if !isStuck || !a.Lasts("the node does not leave", waits.JoinsWithin) {
 		return model.Fault{}
 	}
 	return fault(a.Pass, model.BlocksMember, problem.DoesNotLeave, say.ID(a.ID.Cluster))
@@ -314,7 +314,7 @@ func (a *Adviser) updateFault(s model.Summary) model.Fault {
 		if !a.View.Lock.Value.Pause.Until.IsZero() {
 			return model.Fault{}
 		}
-		return fault(a.Pass, model.BlocksUpdates, problem.RebootsPaused, say.Detail(ver.Detail))
+		return fault(a.Pass, model.BlocksUpdates, problem.RebootsPaused, ver.Text())
 	case model.Idle, model.Blocked, model.InstanceTerminating, model.AwaitLock, model.VotersDisconnected, // there is nothing to do, or the cause is elsewhere
 		model.RebootsDisabled, model.DateExcluded, model.AwaitWindow, model.UsersLoggedIn, model.PauseAfterReboot, model.LockHeldByOperator: // an operator wants this
 		return model.Fault{}

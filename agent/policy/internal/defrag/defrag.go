@@ -146,7 +146,7 @@ func defragNotNeeded(p *know.Pass) (model.Verdict, bool) {
 // unhealthy returns why this node is not healthy. It returns false if it is healthy.
 func unhealthy(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	if ok, what := p.NodeHealthy(maxAge); !ok {
-		return model.Verdict{Reason: model.AwaitHealthy, Detail: what, Tasks: []model.Task{model.PollFast{}}}, true
+		return model.Verdict{Reason: model.AwaitHealthy, Tasks: []model.Task{model.PollFast{}}}.Saying(what), true
 	}
 	return model.Verdict{}, false
 }
@@ -181,7 +181,7 @@ func defragNow(p *know.Pass, h model.Holder) model.Verdict {
 	result, _ := last.Result.(model.Defragmentation)
 	ended := last.Done() || result.Offline
 	if until := model.LastOf(last.Ended, p.View.Started).Add(waits.LateLimit); !ended && p.Now.Before(until) {
-		return model.Verdict{Reason: model.Defragmenting, Detail: ver.Detail, Recheck: until}
+		return model.Verdict{Reason: model.Defragmenting, Recheck: until}.Saying(ver.Text())
 	}
 	if wait, blocked := unhealthy(p, p.Config.FreshWithin); blocked {
 		return wait

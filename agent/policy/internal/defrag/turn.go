@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -36,7 +37,7 @@ func trackTurn(p *know.Pass) {
 	s := &p.State.Space
 	was := s.Report.Turn
 	keepsTurn := was && mayStillDefragment(p)
-	s.Report.Turn = keepsTurn || needsDefrag(p) && cannotTakeTurn(p) == ""
+	s.Report.Turn = keepsTurn || needsDefrag(p) && cannotTakeTurn(p).IsEmpty()
 	switch {
 	case !s.Report.Turn || !was:
 		s.TurnPublished = time.Time{}
@@ -65,17 +66,17 @@ func StaysAlone(p *know.Pass) bool {
 	return oneMember && p.View.Group.Ever() && !endsSoon
 }
 
-// cannotTakeTurn returns why this node must leave the turn to others, or "" if it can take it.
-func cannotTakeTurn(p *know.Pass) string {
+// cannotTakeTurn returns why this node must leave the turn to others, or nothing if it can take it.
+func cannotTakeTurn(p *know.Pass) say.Text {
 	if _, terminating := p.InstanceTerminating(); terminating && !StaysAlone(p) {
-		return "this node leaves the cluster"
+		return say.Detailf("{this node} leaves the cluster")
 	}
 	if why := NoRoom(p); why != "" {
-		return why
+		return say.Detail(why)
 	}
 	for _, h := range p.View.Lock.Value.Holders {
 		if h.Phase == model.InProgress || h.Instance == p.View.Self.Instance {
-			return fmt.Sprintf("%s holds the lock (%s)", h.Instance, h.Reason)
+			return say.Detailf("%s holds the lock (%s)", h.Instance, h.Reason)
 		}
 	}
 	for _, m := range p.List.Members {
@@ -83,16 +84,16 @@ func cannotTakeTurn(p *know.Pass) string {
 		switch {
 		case m.Learner:
 		case m.ID < p.Own && r.Turn:
-			return "waiting for the defragmentation of " + nameOf(p, m)
+			return say.Detailf("waiting for the defragmentation of %s", nameOf(p, m))
 		case !p.IsHealthy(m, p.Config.StaleAfter):
-			return nameOf(p, m) + " does not serve"
+			return say.Detailf("%s does not serve", nameOf(p, m))
 		case m.ID != p.Own && p.TerminatingInstance(p.List.Instance(m)): // it leaves without the lock
-			return nameOf(p, m) + " leaves the cluster"
+			return say.Detailf("%s leaves the cluster", nameOf(p, m))
 		case !reported && !hasRoom(p, p.View.Health[m.ID].Value):
-			return "the agent of " + nameOf(p, m) + " does not respond"
+			return say.Detailf("the agent of %s does not respond", nameOf(p, m))
 		}
 	}
-	return olderAgentsTurn(p)
+	return say.Detail(olderAgentsTurn(p))
 }
 
 // olderAgentsTurn returns which agent of an older release can begin a defragmentation at any moment, or
@@ -111,14 +112,14 @@ func olderAgentsTurn(p *know.Pass) string {
 	return ""
 }
 
-// TurnBlocker returns why this node must not begin a defragmentation during the alarm, or "" if it
+// TurnBlocker returns why this node must not begin a defragmentation during the alarm, or nothing if it
 // can. It needs reports that it has requested after it published its own turn. So of two agents
 // that take the turn, at least one sees the other. The agent of a member with room never takes it.
-func TurnBlocker(p *know.Pass) string {
+func TurnBlocker(p *know.Pass) say.Text {
 	published := p.State.Space.TurnPublished
 	if published.IsZero() {
 		p.ReadAgain(model.SourcePeers)
-		return "this node has not published its turn yet"
+		return say.Detailf("{this node} has not published its turn yet")
 	}
 	for _, m := range p.List.Members {
 		if m.Learner {
@@ -128,28 +129,28 @@ func TurnBlocker(p *know.Pass) string {
 		needsReport := m.ID != p.Own && (f.Known() || !hasRoom(p, h.Value))
 		switch {
 		case m.ID != p.Own && f.Known() && f.Value.Space.Turn:
-			return "waiting for the defragmentation of " + nameOf(p, m)
+			return say.Detailf("waiting for the defragmentation of %s", nameOf(p, m))
 		case !p.IsHealthy(m, p.Config.FreshWithin) || !know.ReadSince(p, model.SourceHealth, h, published):
-			return "checking " + nameOf(p, m) + " again"
+			return say.Detailf("checking %s again", nameOf(p, m))
 		case needsReport && !know.ReadSince(p, model.SourcePeers, f, published):
-			return "reading the report of " + nameOf(p, m) + " again"
+			return say.Detailf("reading the report of %s again", nameOf(p, m))
 		}
 	}
-	return ""
+	return say.Text{}
 }
 
 func defragmentInTurn(p *know.Pass) model.Verdict {
-	defragments := model.Verdict{Reason: model.Defragmenting, Detail: "the database of this node's member is full"}
+	defragments := model.Verdict{Reason: model.Defragmenting}.Sayingf("the database of {this node}'s member is full")
 	if _, runs := running(p); runs {
 		return defragments
 	}
 	why := cannotTakeTurn(p)
-	if why == "" {
+	if why.IsEmpty() {
 		why = TurnBlocker(p)
 	}
 	switch {
-	case why != "":
-		return model.Verdict{Reason: model.NoSpaceAlarm, Detail: why}
+	case !why.IsEmpty():
+		return model.Verdict{Reason: model.NoSpaceAlarm}.Saying(why)
 	case !p.ListIsFresh():
 		return model.Verdict{Reason: model.HealthUnknown, Detail: "reading the member list again"}
 	case !p.LockIsFresh():

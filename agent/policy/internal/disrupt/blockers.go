@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -17,8 +18,8 @@ import (
 // observations that are at most maxAge old.
 func Blocker(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	if p.Config.Role == model.RoleWorker { // no quorum depends on a worker
-		if why := WorkerVotes(p); why != "" {
-			return model.Verdict{Reason: model.MemberUnclear, Detail: why}, true
+		if why := WorkerVotes(p); !why.IsEmpty() {
+			return model.Verdict{Reason: model.MemberUnclear}.Saying(why), true
 		}
 		return model.Verdict{}, false
 	}
@@ -229,20 +230,20 @@ func (hs Holders) VotersWithout(p *know.Pass, member model.Member) (total, rest 
 	return p.CountVoters(p.Config.FreshWithin, func(m model.Member) bool { return m.ID != member.ID && !hs.Has(p.List.Instance(m)) })
 }
 
-// WorkerVotes returns why the setting role: worker is wrong on this node, or "" if it is right. The
+// WorkerVotes returns why the setting role: worker is wrong on this node, or nothing if it is right. The
 // setting is wrong if a voter of the cluster runs on this instance. A worker reboots and terminates
 // without a check of the quorum, so the cluster could lose this vote.
-func WorkerVotes(p *know.Pass) string {
+func WorkerVotes(p *know.Pass) say.Text {
 	here := func(member string) bool {
 		u, err := url.Parse(member)
 		return err == nil && u.Hostname() != "" && u.Hostname() == p.View.Self.Address
 	}
 	for _, m := range p.List.Members {
 		if !m.Learner && (p.List.Instance(m) == p.View.Self.Instance || slices.ContainsFunc(slices.Concat(m.PeerURLs, m.ClientURLs), here)) {
-			return fmt.Sprintf("member %s of the cluster runs on this instance: set role: member", m.ID)
+			return say.Detailf("member %s of the cluster runs on {this instance}: set role: member", m.ID)
 		}
 	}
-	return ""
+	return say.Text{}
 }
 
 // LinksForbidStop returns a verdict if the other voters need a voter, because too few of them reach

@@ -1,10 +1,9 @@
 package disrupt
 
 import (
-	"fmt"
-	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -46,7 +45,7 @@ func Step(p *know.Pass, d Disruption) model.Verdict {
 	h, held := p.OwnLock()
 	switch {
 	case held && h.Reason != d.LockReason:
-		return model.Verdict{Reason: model.AwaitLock, Detail: fmt.Sprintf("this node holds the lock for another reason (%s)", h.Reason)}
+		return model.Verdict{Reason: model.AwaitLock}.Sayingf("{this node} holds the lock for another reason (%s)", h.Reason)
 	case held:
 		ver := continueDisruption(p, d, h, why, notReady)
 		ver.Tasks = append(ver.Tasks, Watch()...)
@@ -144,8 +143,8 @@ func MoveLeaderFirst(p *know.Pass, own model.MemberID) (model.Verdict, bool) {
 // ReleaseBecause returns the verdict that releases this node's slot. The parameter cause is the
 // verdict that explains why the node must release it.
 func ReleaseBecause(h model.Holder, cause model.Verdict) model.Verdict {
-	return model.Verdict{Reason: model.ReleasingLock, Detail: strings.TrimSuffix(string(cause.Reason)+": "+cause.Detail, ": "), Action: h.Release(),
-		Tasks: cause.Tasks, Recheck: cause.Recheck}
+	return model.Verdict{Reason: model.ReleasingLock, Action: h.Release(), Tasks: cause.Tasks, Recheck: cause.Recheck}.
+		Saying(say.Detailf("%s: %s", cause.Reason, cause.Text()).Trimmed())
 }
 
 // IsTransient reports whether a verdict only waits for a newer observation.

@@ -1,10 +1,10 @@
 package disrupt
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -13,7 +13,7 @@ import (
 // node prevents that. If forLeave is set, the node waits in the queue of leaving nodes, which
 // acquire the lock before all others. When the node acquires the slot, a transaction in etcd checks
 // this again.
-func SlotAvailable(p *know.Pass, forLeave bool) (bool, string) {
+func SlotAvailable(p *know.Pass, forLeave bool) (bool, say.Text) {
 	l := p.View.Lock.Value
 	queue := l.Queue
 	if forLeave {
@@ -22,13 +22,13 @@ func SlotAvailable(p *know.Pass, forLeave bool) (bool, string) {
 	switch {
 	case len(l.Holders) >= max(1, l.Slots):
 		h := l.Holders[0]
-		return false, fmt.Sprintf("%s holds the lock (%s, %s)", h.Instance, h.Reason, h.Phase)
+		return false, say.Detailf("%s holds the lock (%s, %s)", h.Instance, h.Reason, h.Phase)
 	case !forLeave && len(l.LeaveQueue) > 0:
-		return false, fmt.Sprintf("%s is leaving the cluster, so it gets the lock before this node", l.LeaveQueue[0].Instance)
+		return false, say.Detailf("%s is leaving the cluster, so it gets the lock before {this node}", l.LeaveQueue[0].Instance)
 	case len(queue) > 0 && queue[0].Instance != p.View.Self.Instance:
-		return false, fmt.Sprintf("%s is ahead in the queue", queue[0].Instance)
+		return false, say.Detailf("%s is ahead in the queue", queue[0].Instance)
 	}
-	return true, ""
+	return true, say.Text{}
 }
 
 // keepQueued returns the task that keeps this node in the queue for the lock, for the given reason.
@@ -64,7 +64,7 @@ func acquireLock(p *know.Pass, d Disruption) model.Verdict {
 	if !first {
 		// Do not poll here, because thousands of workers can wait at the same time. etcd notifies the
 		// agent when the queue entry directly ahead changes.
-		ver := model.Verdict{Reason: model.AwaitLock, Detail: ahead, Tasks: []model.Task{keep}}
+		ver := model.Verdict{Reason: model.AwaitLock, Tasks: []model.Task{keep}}.Saying(ahead)
 		if p.Config.Role != model.RoleWorker {
 			ver.Tasks = append(ver.Tasks, model.WatchGroup{Every: know.LifecycleStale / 2})
 		}

@@ -3,7 +3,6 @@ package election
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/waits"
@@ -16,13 +15,14 @@ import (
 // the node recovers the cluster. Otherwise the agents restart etcd, if a majority of them agrees.
 func Decide(p *know.Pass) model.Verdict {
 	if ver, ok := recovery.Decide(p); ok {
-		detail := strings.TrimSuffix(ver.Detail, ": ") // it can end with an error, which can be empty
-		ver.Recovery.Text, ver.Recovery.Fails = cmp.Or(ver.Recovery.Text, detail), needsOperator(p, ver)
+		words := cmp.Or(ver.Recovery.Words, ver.Text().Trimmed())
+		ver.Recovery.Text, ver.Recovery.Words, ver.Recovery.Fails = words.String(), words, needsOperator(p, ver)
 		return ver
 	}
 	f, e := p.Diagnosis, OwnAttempt(p)
 	ver := followDiagnosis(p, f, e)
-	ver.Recovery.Text = recovery.AwaitedText(p)
+	awaited := recovery.AwaitedText(p)
+	ver.Recovery.Text, ver.Recovery.Words = awaited.String(), awaited
 	if ver.Reason == model.QuorumLost {
 		ver.Detail += recovery.UnterminatedText(p)
 	}

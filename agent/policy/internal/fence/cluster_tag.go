@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
@@ -82,16 +83,16 @@ func CopyTag(p *know.Pass) (model.Verdict, bool) {
 
 // ChangeTag returns the verdict with the action change, which changes the group's tag. After the
 // action, the verdict waits until AWS shows the change.
-func ChangeTag(p *know.Pass, why model.Reason, change model.Action, detail string) model.Verdict {
+func ChangeTag(p *know.Pass, why model.Reason, change model.Action, format string, values ...any) model.Verdict {
 	if ver, wait := notShownYet(p, why, change); wait {
 		return ver
 	}
-	return model.Verdict{Reason: why, Detail: detail, Action: change}
+	return model.Verdict{Reason: why, Action: change}.Sayingf(format, values...)
 }
 
 // maintainTag is like ChangeTag for the coordinator, whose other work must continue after a failure.
 func maintainTag(p *know.Pass, change model.Action, detail string) model.Verdict {
-	if ver := ChangeTag(p, model.WritingTag, change, detail); ver.Action == nil {
+	if ver := ChangeTag(p, model.WritingTag, change, "%s", detail); ver.Action == nil {
 		return ver
 	}
 	return WithBackOff(p, model.WritingTag, detail, change)
@@ -110,14 +111,14 @@ func notShownYet(p *know.Pass, why model.Reason, change model.Action) (model.Ver
 // quorumd bootstrap --fresh needs a moment to write its own value.
 func WriteTagAgain(p *know.Pass, id model.ClusterID, found []witness.Witness) model.Verdict {
 	w := found[slices.IndexFunc(found, func(w witness.Witness) bool { return w.Cluster == id })]
-	ver := model.Verdict{Reason: model.ClusterMissing, Detail: "the group has no tag quorumd:cluster-id, but " + w.Text + ", so this node writes the tag again"}
+	ver := model.Verdict{Reason: model.ClusterMissing}.Sayingf("the group has no tag quorumd:cluster-id, but %s, so {this node} writes the tag again", w.Text)
 	if due := p.State.NoTagSince.Add(know.GroupFresh); !know.ReadSince(p, model.SourceGroup, p.View.Group, due) {
 		if p.Now.Before(due) {
 			ver.Recheck = due
 		}
 		return ver
 	}
-	return ChangeTag(p, ver.Reason, model.WriteTag{Cluster: id}, ver.Detail)
+	return ChangeTag(p, ver.Reason, model.WriteTag{Cluster: id}, "%s", ver.Text())
 }
 
 // ReplaceTag replaces the old cluster's id with the new cluster's id in the tags of all groups. It
@@ -133,8 +134,8 @@ func ReplaceTag(p *know.Pass, old, id model.ClusterID) (model.Verdict, bool) {
 	case !left && g.Value.ClusterTag != "":
 		return OtherTag(p, id), true
 	}
-	step := p.Step(model.ReplaceTag{Old: old, New: id}, "the group's tag changes from "+old.String()+" to "+id.String())
-	return ChangeTag(p, step.Reason, step.Action, step.Detail), true
+	step := p.Step(model.ReplaceTag{Old: old, New: id}, "the group's tag changes from %s to %s", old, id)
+	return ChangeTag(p, step.Reason, step.Action, "%s", step.Text()), true
 }
 
 // correctTag writes this cluster's id to the tags of its groups if one of them names a cluster that
@@ -213,13 +214,13 @@ func Successor(p *know.Pass, r *model.Recovery) *model.Proposal {
 // OtherTagText explains why this node does not continue with its data, because the group's tag does
 // not name the cluster c. An operator must change the tag only if the cluster in the tag is lost.
 // Otherwise two clusters would serve.
-func OtherTagText(p *know.Pass, c model.ClusterID) string {
+func OtherTagText(p *know.Pass, c model.ClusterID) say.Text {
 	tag := p.View.Group.Value.ClusterTag
 	switch {
 	case tag == "":
-		return fmt.Sprintf("the group has no tag quorumd:cluster-id; if no later cluster has replaced the cluster of this node, set the tag to %s", c)
+		return say.Detailf("the group has no tag quorumd:cluster-id; if no later cluster has replaced the cluster of {this node}, set the tag to %s", c)
 	case p.HasList && p.List.Cluster.String() == tag:
-		return fmt.Sprintf("the group's tag names cluster %s, which has replaced the cluster of this node; to join it, run on this node: quorumd restore --join", tag)
+		return say.Detailf("the group's tag names cluster %s, which has replaced the cluster of {this node}; to join it, run on {this node}: quorumd restore --join", tag)
 	}
-	return fmt.Sprintf("the group's tag names cluster %s, of which no member responds; if that cluster is lost, too, set quorumd:cluster-id to %s to continue with the data of this node", tag, c)
+	return say.Detailf("the group's tag names cluster %s, of which no member responds; if that cluster is lost, too, set quorumd:cluster-id to %s to continue with the data of {this node}", tag, c)
 }

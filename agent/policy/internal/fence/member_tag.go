@@ -51,7 +51,7 @@ func RequireMemberTag(p *know.Pass, c model.ClusterID) (model.Verdict, bool) {
 	}
 	ver.Detail = c.String()
 	if last := p.View.Outcomes[write.Key()]; last.Failures > 0 {
-		ver.Detail = "the role of this instance needs ec2:CreateTags and ec2:DescribeInstances: " + last.LastErr
+		ver = ver.Sayingf("the role of {this instance} needs ec2:CreateTags and ec2:DescribeInstances: %s", last.LastErr)
 	}
 	if at := p.RetryAt(write); p.Now.Before(at) {
 		ver.Recheck = at

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
@@ -16,14 +17,14 @@ import (
 // OtherTag returns the verdict of a recovery that cannot continue, because the group's tag does not name
 // the cluster id.
 func OtherTag(p *know.Pass, id model.ClusterID) model.Verdict {
-	ver := model.Verdict{Reason: model.TagConflict, Detail: OtherTagText(p, id)}
+	ver := model.Verdict{Reason: model.TagConflict}.Saying(OtherTagText(p, id))
 	tagged, self := p.View.Group.Value.TagID(), p.View.Self.Instance
 	h, storeRead := p.History(time.Time{})
 	switch newer := newerData(p, h, tagged); {
 	case p.HasList && p.List.Cluster == tagged:
 		ver.Remedy = p.Config.Advise(problem.JoinTagged).On(self)
-	case newer != "":
-		ver.Detail = fmt.Sprintf("the group's tag names cluster %s, and %s", tagged, newer)
+	case !newer.IsEmpty():
+		ver = ver.Sayingf("the group's tag names cluster %s, and %s", tagged, newer)
 		ver.Remedy = p.Config.Advise(problem.LeaveToTagged).On(self)
 	case storeRead:
 		ver.Remedy = setTag(p, id, problem.ReplaceLostTag)
@@ -43,27 +44,26 @@ func CopiedTag(p *know.Pass, id model.ClusterID) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	}
 	owner := witness.OwnerOf(p.View, tagged)
-	return model.Verdict{Reason: model.TagConflict, Detail: fmt.Sprintf("this node has data of cluster %s, but %s", id, owner.Elsewhere),
-		Remedy: setTag(p, id, problem.ReplaceCopiedTag)}, owner.InUse && !witness.OwnerOf(p.View, id).InUse
+	return model.Verdict{Reason: model.TagConflict, Remedy: setTag(p, id, problem.ReplaceCopiedTag)}.Sayingf("{this node} has data of cluster %s, but %s", id, owner.Elsewhere), owner.InUse && !witness.OwnerOf(p.View, id).InUse
 }
 
 // newerData says where data of the cluster in the tag is left, if that cluster can be a later one than that of
-// this node. Otherwise it returns "".
-func newerData(p *know.Pass, h model.History, tagged model.ClusterID) string {
+// this node. Otherwise it returns nothing.
+func newerData(p *know.Pass, h model.History, tagged model.ClusterID) say.Text {
 	lost := p.Record().Cluster
 	if r := p.Record().Recovery; r.Open() {
 		lost = r.Lost
 	}
 	if tagged == 0 || h.Follows(lost, tagged) {
-		return ""
+		return say.Text{}
 	}
 	for node := range witness.Nodes(p, func(o model.Peer) bool { return o.HasData && cmp.Or(o.DataCluster, o.Cluster) == tagged }) {
-		return string(node) + " has data of it"
+		return say.Detailf("%s has data of it", node)
 	}
 	if s := h.BackupFor(h.Newest(tagged)); h.Follows(tagged, lost) && h.Follows(s.Cluster(), lost) {
-		return "the backup " + s.String() + " is newer than the data of this node"
+		return say.Detailf("the backup %s is newer than the data of {this node}", s)
 	}
-	return ""
+	return say.Text{}
 }
 
 // setTag returns the advice to write a cluster's id to the first group whose tag names another one. Only a person

@@ -75,14 +75,14 @@ func giveUpMember(p *know.Pass) (model.Verdict, bool) {
 // cluster belongs to the node's group.
 func explainWitnesses(p *know.Pass, found []witness.Witness) model.Verdict {
 	if i := slices.IndexFunc(found, func(w witness.Witness) bool { return w.Kind == witness.ByStore }); i >= 0 {
-		return recovery.AskForBackup(p, recovery.ChooseBackup(p, 0), "the group has no tag quorumd:cluster-id, but "+found[i].Text)
+		return recovery.AskForBackup(p, recovery.ChooseBackup(p, 0), say.Detailf("the group has no tag quorumd:cluster-id, but %s", found[i].Text))
 	}
 	if i := slices.IndexFunc(found, func(w witness.Witness) bool { return w.Kind == witness.ByGroup }); i >= 0 {
 		command := model.CmdBootstrap.With()
 		if slices.ContainsFunc(found, func(w witness.Witness) bool { return w.Kind != witness.ByGroup }) {
 			command = model.CmdBootstrap.With("--discard")
 		}
-		return witness.AskOperator(problem.SecondGroup, say.Detail(found[i].Text), command.Value())
+		return witness.AskOperator(problem.SecondGroup, found[i].Text, command.Value())
 	}
-	return witness.AskOperator(problem.TagMissing, say.Detail(found[0].Text))
+	return witness.AskOperator(problem.TagMissing, found[0].Text)
 }

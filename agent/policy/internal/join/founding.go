@@ -80,7 +80,7 @@ func buildFounded(p *know.Pass, f model.Founding) model.Verdict {
 		return model.Verdict{Reason: model.Bootstrapping, Detail: fmt.Sprintf("cluster %s starts when its id is saved on %s", id, say.Commas(missing))}
 	}
 	build := model.BuildEmpty{Token: f.Proposal().Token(), PeerURL: f.Founder.PeerURL, Above: f.Above}
-	ver := p.Step(build, "writing the data of cluster "+id.String())
+	ver := p.Step(build, "writing the data of cluster %s", id)
 	ver.Reason = model.Bootstrapping
 	return ver
 }
@@ -101,7 +101,7 @@ func finishFounding(p *know.Pass) (model.Verdict, bool) {
 
 // saveFounding returns the verdict that saves a step. After a failure, its detail has the error.
 func saveFounding(p *know.Pass, w model.WriteRecord, detail string) model.Verdict {
-	ver := p.Step(w, detail)
+	ver := p.Step(w, "%s", detail)
 	ver.Reason = model.Bootstrapping
 	return ver
 }

@@ -2,9 +2,7 @@ package join
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
@@ -55,7 +53,7 @@ func obstacles(p *know.Pass) (all obstacleList) {
 		}
 	}
 	if len(all) == 0 && p.View.Members.Err == "" && !p.View.Members.Ever() {
-		return obstacleList{{obstacle: obstacle{model.ObstacleUnread, say.Detail("this node has not looked for members yet")}}}
+		return obstacleList{{obstacle: obstacle{model.ObstacleUnread, say.Detailf("{this node} has not looked for members yet")}}}
 	}
 	return all
 }
@@ -65,13 +63,13 @@ func clusterObstacle(p *know.Pass) obstacle {
 	g := p.View.Group
 	switch ver, _ := p.ListProblem(); {
 	case p.HasList:
-		return obstacle{model.ObstacleNode, say.Detail(fmt.Sprintf("a member of cluster %s responds", p.List.Cluster))}
+		return obstacle{model.ObstacleNode, say.Detailf("a member of cluster %s responds", p.List.Cluster)}
 	case g.Err != "":
-		return obstacle{model.ObstacleNode, say.Detail("this node cannot read its list or its fence: " + g.Err)}
+		return obstacle{model.ObstacleNode, say.Detailf("{this node} cannot read its list or its fence: %s", g.Err)}
 	case !p.GroupIsFresh():
-		return obstacle{model.ObstacleUnread, say.Detail("this node has not read its list yet")}
+		return obstacle{model.ObstacleUnread, say.Detailf("{this node} has not read its list yet")}
 	case ver.Reason == model.ListUnavailable, ver.Reason == model.ListDiffers:
-		return obstacle{model.ObstacleNode, say.Detail(ver.Detail)}
+		return obstacle{model.ObstacleNode, ver.Text()}
 	}
 	return obstacle{kind: model.NoObstacle}
 }
@@ -102,7 +100,7 @@ func peerObstacle(p *know.Pass, id model.InstanceID) obstacle {
 
 // reportedObstacle returns the most serious obstacle in the report of a node.
 func reportedObstacle(o model.Peer) obstacle {
-	node, own := say.Node(o.Instance), obstacle{o.Readiness.Obstacle, say.Detail(o.Readiness.Cause).From(string(o.Instance))}
+	node, own := say.Node(o.Instance), obstacle{o.Readiness.Obstacle, o.Readiness.Words.Or(o.Readiness.Cause).From(string(o.Instance))}
 	switch known := cmp.Or(o.Fence.Cluster, o.Cluster); {
 	case o.HasData && o.DataCluster != 0:
 		return obstacle{model.ObstacleNode, problem.HasData.With(node, say.ID(o.DataCluster))}
@@ -132,46 +130,46 @@ func Readiness(p *know.Pass) model.Readiness {
 	unitUnread := !v.Unit.Ever() && v.Unit.Err == ""
 	awaitsFirstRecord := v.Record.Instance == "" && p.DirIsEmpty()
 	if dataUnread || unitUnread || awaitsFirstRecord {
-		return model.Readiness{Cause: "the agent of this node has just started"}
+		return readiness(model.ObstacleUnread, 0, say.Detailf("the agent of {this node} has just started"))
 	}
-	if why := machineObstacle(p); why != "" {
-		return model.Readiness{Obstacle: model.ObstacleNode, Cause: why}
+	if why := machineObstacle(p); !why.IsEmpty() {
+		return readiness(model.ObstacleNode, 0, why)
 	}
 	// A node saves its agreement in the record. So the founder commits only on reads from after the request.
 	h, read := p.History(v.Outcomes[model.WriteRecord{}.Key()].Succeeded)
-	r := model.Readiness{Obstacle: model.ObstacleWitness, Revision: h.HighestRevision()}
-	switch {
+	switch revision := h.HighestRevision(); {
 	case !read && v.Store.Err != "":
-		r.Cause = "this node cannot read the backup store: " + v.Store.Err
+		return readiness(model.ObstacleWitness, revision, say.Detailf("{this node} cannot read the backup store: %s", v.Store.Err))
 	case !read:
-		r.Obstacle, r.Cause = model.ObstacleUnread, "this node has not read the backup store yet"
+		return readiness(model.ObstacleUnread, revision, say.Detailf("{this node} has not read the backup store yet"))
 	case len(h) > 0:
-		r.Cause = "the backup store of this node knows cluster " + append(h.Ends(), h.IDs()...)[0].String()
-	default:
-		r.Obstacle = model.NoObstacle
+		return readiness(model.ObstacleWitness, revision, say.Detailf("the backup store of {this node} knows cluster %s", append(h.Ends(), h.IDs()...)[0]))
 	}
-	return r
+	return model.Readiness{Obstacle: model.NoObstacle}
 }
 
-// machineObstacle returns why this node possibly has a member, or could not start one. Otherwise it
-// returns "".
-func machineObstacle(p *know.Pass) string {
+func readiness(kind model.Obstacle, revision int64, cause say.Text) model.Readiness {
+	return model.Readiness{Obstacle: kind, Cause: cause.String(), Words: cause, Revision: revision}
+}
+
+// machineObstacle returns why this node possibly has a member, or could not start one. Otherwise it is empty.
+func machineObstacle(p *know.Pass) say.Text {
 	data := p.View.Data.Value
 	switch why, unclear := whyUnclear(p); {
 	case unclear:
-		return fmt.Sprintf("this node cannot check its etcd (%s)", strings.TrimSuffix(string(why.Reason)+": "+why.Detail, ": "))
+		return say.Detailf("{this node} cannot check its etcd (%s)", say.Detailf("%s: %s", why.Reason, why.Text()).Trimmed())
 	case p.NotMounted() != "":
-		return "this node possibly has etcd data: " + p.NotMounted()
+		return say.Detailf("{this node} possibly has etcd data: %s", p.NotMounted())
 	case !data.Empty:
-		return "this node has etcd data in " + data.Dir
+		return say.Detailf("{this node} has etcd data in %s", data.Dir)
 	case !p.EtcdDown():
-		return "etcd runs on this node"
+		return say.Detailf("etcd runs on {this node}")
 	case p.WrongStart() != nil:
-		return p.WrongStartText() + ": run " + model.Explain(model.WrongEtcd).String()
+		return say.Detailf("%s: run %s", p.WrongStartText(), model.Explain(model.WrongEtcd))
 	case p.View.Record.Instance != p.View.Self.Instance:
-		return "this node has the saved state of " + string(p.View.Record.Instance)
+		return say.Detailf("{this node} has the saved state of %s", p.View.Record.Instance)
 	case data.LowSpace != "":
-		return "this node has too little disk space for etcd: " + data.LowSpace
+		return say.Detailf("{this node} has too little disk space for etcd: %s", data.LowSpace)
 	}
-	return ""
+	return say.Text{}
 }

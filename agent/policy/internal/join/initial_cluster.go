@@ -226,7 +226,7 @@ func finishBootstrap(p *know.Pass, rec model.Record) model.Verdict {
 		return CommitProposal(p, rec)
 	}
 	if p.View.Group.Value.ClusterTag == "" {
-		return fence.ChangeTag(p, model.WritingTag, model.WriteTag{Cluster: rec.Cluster}, rec.Cluster.String())
+		return fence.ChangeTag(p, model.WritingTag, model.WriteTag{Cluster: rec.Cluster}, "%s", rec.Cluster)
 	}
 	if why, conflict := p.View.Group.Value.TagConflict(); conflict {
 		return model.Verdict{Reason: model.TagConflict, Detail: why}

@@ -64,7 +64,7 @@ func joinWorker(p *know.Pass) model.Verdict {
 	}
 	ver.Tasks = append(ver.Tasks, model.Heartbeat{Hook: hook.Name, Every: model.HeartbeatInterval(hook)})
 	if up, what := p.NodeHealthy(p.Config.StaleAfter); !up {
-		return model.Verdict{Reason: model.AwaitHealthy, Detail: what, Tasks: ver.Tasks}
+		return model.Verdict{Reason: model.AwaitHealthy, Tasks: ver.Tasks}.Saying(what)
 	}
 	if s == model.StatePendingWait && p.View.Group.Known() {
 		ver.Detail, ver.Action = hook.Name, model.CompleteHook{Hook: hook.Name, Result: model.Continue}
@@ -155,8 +155,8 @@ func whyUnclear(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{Reason: model.SystemdUnavailable, Detail: unit.Err}, true
 	case unit.Value.Load == "not-found":
 		return model.Verdict{Reason: model.UnitNotFound}, true
-	case p.MemberUnclear != "":
-		return model.Verdict{Reason: model.MemberUnclear, Detail: p.MemberUnclear}, true
+	case !p.MemberUnclear.IsEmpty():
+		return model.Verdict{Reason: model.MemberUnclear}.Saying(p.MemberUnclear), true
 	}
 	return model.Verdict{}, false
 }

@@ -2,7 +2,6 @@ package join
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -54,8 +53,8 @@ func unconfirmedCluster(p *know.Pass) (model.Verdict, bool) {
 	}
 	if m, ok := p.OwnMember(); ok && p.IsHealthy(m, p.Config.StaleAfter) {
 		// A new machine has the name of the machine that it replaces, which can still run.
-		return model.Verdict{Reason: model.MemberUnclear, Detail: fmt.Sprintf("member %s belongs to this node's name, but serves although no etcd runs here: "+
-			"if this machine replaces another one, stop etcd and the agent there", m.ID)}, true
+		return model.Verdict{Reason: model.MemberUnclear}.Sayingf("member %s belongs to {this node}'s name, but serves although no etcd runs here: "+
+			"if this machine replaces another one, stop etcd and the agent there", m.ID), true
 	}
 	return model.Verdict{}, false
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
@@ -60,30 +61,30 @@ func Conflict(p *know.Pass) string {
 // joinsOtherCluster returns why the members that respond are probably of another group's cluster,
 // so that this node must not join them. The result wait is true until the agent knows that. The
 // node finds such members if the group's tag or etcd.endpoints is a copy.
-func joinsOtherCluster(p *know.Pass) (why string, wait bool) {
+func joinsOtherCluster(p *know.Pass) (why say.Text, wait bool) {
 	var ids []model.InstanceID
 	for _, m := range p.List.Members {
 		id := p.List.Instance(m)
 		if _, inGroup := p.View.Group.Value.Find(id); inGroup {
-			return "", false
+			return say.Text{}, false
 		}
 		if id != "" {
 			ids = append(ids, id)
 		}
 	}
 	if _, read := p.Region(time.Time{}); !read {
-		return "", true
+		return say.Text{}, true
 	}
 	for _, id := range ids {
 		f := p.View.Peers[id]
 		switch group := witness.OtherGroupOf(p.View, id); {
 		case group != "":
-			return fmt.Sprintf("the members that respond are of cluster %s, which runs in group %s", p.List.Cluster, group), false
+			return say.Detailf("the members that respond are of cluster %s, which runs in group %s", p.List.Cluster, group), false
 		case p.UsesOtherName(id):
-			return fmt.Sprintf("the members that respond are of cluster %s with the name %s, but this node's cluster has the name %s", p.List.Cluster, f.Value.ClusterName, p.View.Self.ClusterName), false
+			return say.Detailf("the members that respond are of cluster %s with the name %s, but {this node}'s cluster has the name %s", p.List.Cluster, f.Value.ClusterName, p.View.Self.ClusterName), false
 		case !f.Ever() && f.Err == "":
 			wait = true
 		}
 	}
-	return "", wait
+	return say.Text{}, wait
 }

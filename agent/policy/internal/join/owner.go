@@ -28,11 +28,11 @@ func ownersMember(p *know.Pass) model.Verdict {
 	m, listed := p.List.Find(p.Own)
 	switch {
 	case p.Own == 0:
-		return withoutMember("no etcd runs on this node, and " + p.View.Data.Value.Dir + " has no data")
+		return withoutMember("no etcd runs on {this node}, and %s has no data", p.View.Data.Value.Dir)
 	case p.ID != p.Expected():
 		return adoptOn(p, model.Volume{}) // the owner decides on which volume the member may start
 	case missingFromList(p, p.Record()):
-		return withoutMember("this node's member " + p.Own.String() + " was removed from the cluster")
+		return withoutMember("{this node}'s member %s was removed from the cluster", p.Own)
 	case !p.EtcdRuns():
 		return model.Verdict{Reason: model.MemberUnhealthy, Detail: "etcd does not run"}
 	case !p.HasList || !listed:
@@ -45,8 +45,8 @@ func ownersMember(p *know.Pass) model.Verdict {
 	return claimMember(p, m)
 }
 
-func withoutMember(cause string) model.Verdict {
-	return witness.AskOperator(problem.NoOwnMember, say.Detail(cause))
+func withoutMember(format string, values ...any) model.Verdict {
+	return witness.AskOperator(problem.NoOwnMember, say.Detailf(format, values...))
 }
 
 // claimMember saves in etcd that a healthy member has an agent, even if the member has the name of its node.

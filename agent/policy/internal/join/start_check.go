@@ -159,7 +159,7 @@ func afterWrongStart(p *know.Pass) model.Verdict {
 	if ver := StopWrongEtcd(p); ver.Action != nil {
 		return ver
 	}
-	ver, rec := model.Verdict{Reason: model.WrongEtcd, Detail: p.WrongStartText()}, p.Record()
+	ver, rec := model.Verdict{Reason: model.WrongEtcd}.Saying(p.WrongStartText()), p.Record()
 	w := *p.WrongStart()
 	w.Stopped = wrongEtcdStopped(p)
 	m, listed := p.List.Find(rec.Member)
@@ -187,7 +187,7 @@ func StopWrongEtcd(p *know.Pass) model.Verdict {
 	if !MayStopWrongEtcd(p) {
 		return model.Verdict{}
 	}
-	ver := model.Verdict{Reason: model.WrongEtcd, Detail: p.WrongStartText(), Action: model.StopEtcd{}}
+	ver := model.Verdict{Reason: model.WrongEtcd, Action: model.StopEtcd{}}.Saying(p.WrongStartText())
 	if rec := p.Record(); rec.WrongStart == nil && p.View.Outcomes[model.WriteRecord{}.Key()].Failures == 0 {
 		rec.WrongStart = p.WrongStart()
 		ver.Action = model.WriteRecord{Why: "wrong etcd", Record: rec}

@@ -1,9 +1,6 @@
 package join
 
 import (
-	"fmt"
-	"time"
-
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
@@ -21,14 +18,11 @@ import (
 // start, and a newer one reports its version once it runs. removeFailedLearner handles both cases.
 func awaitVersion(p *know.Pass) (model.Verdict, bool) {
 	here, failed := p.View.EtcdVersion, p.State.FailedVersion
-	wait := func(r model.Reason, detail string, again time.Time) (model.Verdict, bool) {
-		return model.Verdict{Reason: r, Detail: detail, Recheck: again}, true
-	}
 	if d, enabled := p.Downgrade(); enabled {
-		return wait(model.DowngradeEnabled, warn.Describe(p.Config, problem.DowngradeEnabled, say.Command(d.Command)), time.Time{})
+		return model.Verdict{Reason: model.DowngradeEnabled}.Saying(warn.Describe(p.Config, problem.DowngradeEnabled, say.Command(d.Command))), true
 	}
 	if !here.Ever() && here.Err == "" {
-		return wait(model.EtcdVersionUnknown, "reading the version of etcd on this node", time.Time{})
+		return model.Verdict{Reason: model.EtcdVersionUnknown}.Sayingf("reading the version of etcd on {this node}"), true
 	}
 	if !failed.Since.IsZero() && failed.Declared == here.Value {
 		if seen, ok := model.ParseVersion(failed.Seen); ok {
@@ -37,7 +31,7 @@ func awaitVersion(p *know.Pass) (model.Verdict, bool) {
 			}
 		} else if again := failed.Since.Add(waits.FailedVersionAgain); failed.Cluster == p.View.ClusterVersion.Value && p.Now.Before(again) {
 			r, detail := failedVersionReason(p)
-			return wait(r, detail, again)
+			return model.Verdict{Reason: r, Recheck: again}.Saying(detail), true
 		}
 	}
 	if v, ok := model.ParseVersion(here.Value); ok {
@@ -50,13 +44,13 @@ func awaitVersion(p *know.Pass) (model.Verdict, bool) {
 
 // failedVersionReason returns the reason and the details if etcd keeps failing on this node,
 // probably because of its version.
-func failedVersionReason(p *know.Pass) (model.Reason, string) {
+func failedVersionReason(p *know.Pass) (model.Reason, say.Text) {
 	cluster := p.View.ClusterVersion.Value
 	if v, ok := model.ParseVersion(p.View.EtcdVersion.Value); ok {
-		return model.EtcdTooNew, fmt.Sprintf("etcd %s fails in this cluster of version %s; etcd's journal has the reason (etcd 3.7 cannot read old log entries of 3.5, which disappear "+
+		return model.EtcdTooNew, say.Detailf("etcd %s fails in this cluster of version %s; etcd's journal has the reason (etcd 3.7 cannot read old log entries of 3.5, which disappear "+
 			"some hundred writes after the last member of 3.5 was upgraded)", v, cluster)
 	}
-	return model.EtcdVersionUnknown, fmt.Sprintf("etcd fails in this cluster of version %s, and the version of etcd on this node cannot be read (%s); etcd's journal has the reason", cluster, p.View.EtcdVersion.Err)
+	return model.EtcdVersionUnknown, say.Detailf("etcd fails in this cluster of version %s, and the version of etcd on {this node} cannot be read (%s); etcd's journal has the reason", cluster, p.View.EtcdVersion.Err)
 }
 
 // removeFailedLearner removes this node's learner m if its etcd version cannot run in the cluster.
@@ -67,12 +61,11 @@ func removeFailedLearner(p *know.Pass, m model.Member) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	}
 	if d, enabled := p.Downgrade(); enabled && m.Name == "" {
-		return model.Verdict{Reason: model.DowngradeEnabled, Detail: warn.Describe(p.Config, problem.DowngradeEnabled, say.Command(d.Command)), Action: p.Remove(m, p.View.Self.Instance, string(model.DowngradeEnabled))}, true
+		return model.Verdict{Reason: model.DowngradeEnabled, Action: p.Remove(m, p.View.Self.Instance, string(model.DowngradeEnabled))}.Saying(warn.Describe(p.Config, problem.DowngradeEnabled, say.Command(d.Command))), true
 	}
-	out := func(r model.Reason, detail, seen string) (model.Verdict, bool) {
+	out := func(r model.Reason, detail say.Text, seen string) (model.Verdict, bool) {
 		p.State.FailedVersion = model.FailedVersion{Declared: p.View.EtcdVersion.Value, Cluster: p.View.ClusterVersion.Value, Seen: seen, Since: p.Now}
-		return model.Verdict{Reason: r, Detail: detail,
-			Action: p.Remove(m, p.View.Self.Instance, string(r))}, true
+		return model.Verdict{Reason: r, Action: p.Remove(m, p.View.Self.Instance, string(r))}.Saying(detail), true
 	}
 	cluster, ok := p.ClusterVersion()
 	if !ok {
@@ -81,7 +74,7 @@ func removeFailedLearner(p *know.Pass, m model.Member) (model.Verdict, bool) {
 	reported := p.View.Health[m.ID].Value.Version
 	if v, ok := model.ParseVersion(reported); ok && model.CheckVersion(v, cluster) != "" && noVoterRuns(p, v) {
 		why, _ := p.CheckOwnVersion(v)
-		return out(why.Reason, why.Detail, reported)
+		return out(why.Reason, why.Text(), reported)
 	}
 	if p.State.FailingSince.IsZero() || !versionMayFail(p, cluster) {
 		return model.Verdict{}, false

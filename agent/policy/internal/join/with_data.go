@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
@@ -17,7 +18,7 @@ func withData(p *know.Pass) model.Verdict {
 	}
 	if missingFromList(p, rec) {
 		if !shouldBeInService(p) {
-			return model.Verdict{Reason: model.MemberRemoved, Detail: "the target state of this instance is " + string(p.View.Lifecycle.Value)}
+			return model.Verdict{Reason: model.MemberRemoved}.Sayingf("the target state of {this instance} is %s", p.View.Lifecycle.Value)
 		}
 		return archive(p, model.MemberRemoved, "removed-"+rec.Member.String())
 	}
@@ -97,7 +98,7 @@ func unrecordedData(p *know.Pass) model.Verdict {
 		ver.Detail += "; it is unknown which node this data belongs to, because no member responds"
 		return ver
 	case data.Cluster != p.List.Cluster:
-		ver.Detail += fmt.Sprintf(", and the members that respond are of cluster %s: if this node should join them, stop etcd and move %s away",
+		ver = ver.Sayingf("%s, and the members that respond are of cluster %s: if {this node} should join them, stop etcd and move %s away", ver.Text(),
 			p.List.Cluster, p.View.Data.Value.Dir)
 		return ver
 	case listed && data == p.ID:
@@ -136,9 +137,9 @@ func adoptOn(p *know.Pass, volume model.Volume) model.Verdict {
 
 // replacedVolume returns the verdict about a member that must not start again because its volume
 // was replaced. nextStep describes what happens next.
-func replacedVolume(p *know.Pass, nextStep string) model.Verdict {
-	return model.Verdict{Reason: model.VolumeReplaced, Detail: fmt.Sprintf("this node's member was on %s, and its data directory is on %s, which may be older: %s",
-		p.View.Record.Volume, p.View.Data.Value.Volume, nextStep)}
+func replacedVolume(p *know.Pass, nextStep say.Text) model.Verdict {
+	return model.Verdict{Reason: model.VolumeReplaced}.Sayingf("{this node}'s member was on %s, and its data directory is on %s, which may be older: %s",
+		p.View.Record.Volume, p.View.Data.Value.Volume, nextStep)
 }
 
 // removeReplaced removes this node's member, because its volume was replaced. Until the member is
@@ -151,13 +152,13 @@ func removeReplaced(p *know.Pass) model.Verdict {
 		return archive(p, model.VolumeReplaced, "replaced-"+p.Record().Cluster.String())
 	}
 	if !p.ListIsFresh() || p.List.Cluster != p.ID.Cluster || p.List.Via == p.Own {
-		return replacedVolume(p, "the node joins again as a new member when a quorum of the others responds")
+		return replacedVolume(p, say.Detail("the node joins again as a new member when a quorum of the others responds"))
 	}
 	m, _ := p.List.Find(p.Own)
 	if !p.MayRemove(m.ID) {
-		return replacedVolume(p, "the node joins again as a new member when its old member can be removed without losing the quorum; "+p.QuorumDetail())
+		return replacedVolume(p, say.Detailf("the node joins again as a new member when its old member can be removed without losing the quorum; %s", p.QuorumDetail()))
 	}
-	ver := replacedVolume(p, "removing the member, then the node joins again")
+	ver := replacedVolume(p, say.Detail("removing the member, then the node joins again"))
 	ver.Action = p.Remove(m, p.View.Self.Instance, "volume replaced")
 	return ver
 }
@@ -166,12 +167,12 @@ func removeReplaced(p *know.Pass) model.Verdict {
 // resetReplaced waits until the member list can be read.
 func resetReplaced(p *know.Pass) model.Verdict {
 	if !p.HasList {
-		return replacedVolume(p, problem.NewVolume.On(p.Config.Platform.Words).With().String())
+		return replacedVolume(p, problem.NewVolume.On(p.Config.Platform.Words).With())
 	}
 	rec := p.Record()
 	rec.Join(0, 0, model.Volume{})
 	rec.Proposal = nil
-	ver := replacedVolume(p, "the node joins again")
+	ver := replacedVolume(p, say.Detail("the node joins again"))
 	ver.Action = model.WriteRecord{Why: "volume replaced", Record: rec}
 	return ver
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
-	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -73,8 +72,8 @@ func OtherCluster(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}, true
 	}
 	switch why, wait := joinsOtherCluster(p); {
-	case why != "":
-		return witness.AskOperator(problem.OtherCluster, say.Detail(why)), true
+	case !why.IsEmpty():
+		return witness.AskOperator(problem.OtherCluster, why), true
 	case wait:
 		return witness.Await("the groups and the agents of the members", p.View.Region.Err), true
 	}
@@ -110,7 +109,7 @@ func listedWithoutData(p *know.Pass, m model.Member) model.Verdict {
 		return model.Verdict{Reason: model.Refreshing, Detail: "reading the data directory again after etcd has exited"}
 	}
 	if !p.MayRemove(m.ID) {
-		return model.Verdict{Reason: model.WouldLoseQuorum, Detail: "this node's member " + m.ID.String() + " lost its data; " + p.QuorumDetail()}
+		return model.Verdict{Reason: model.WouldLoseQuorum}.Sayingf("{this node}'s member %s lost its data; %s", m.ID, p.QuorumDetail())
 	}
 	return model.Verdict{Reason: model.DataLost, Detail: m.ID.String(),
 		Action: p.Remove(m, p.View.Self.Instance, "data directory lost")}
@@ -155,13 +154,13 @@ func joinAsLearner(p *know.Pass) model.Verdict {
 		// The machine is shutting down for a reboot, so join after the reboot. This happens if the
 		// instance began to terminate before the reboot, and AWS canceled the termination after the node
 		// had left.
-		return model.Verdict{Reason: model.Rebooting, Detail: "this node joins after the reboot"}
+		return model.Verdict{Reason: model.Rebooting}.Sayingf("{this node} joins after the reboot")
 	}
 	if yieldsToReplacement(p) {
-		return model.Verdict{Reason: model.NotInService, Detail: "the group reports this instance as unhealthy, and has launched its replacement", Tasks: []model.Task{model.WatchGroup{Every: know.AgentDownInterval}}}
+		return model.Verdict{Reason: model.NotInService, Tasks: []model.Task{model.WatchGroup{Every: know.AgentDownInterval}}}.Sayingf("the group reports {this instance} as unhealthy, and has launched its replacement")
 	}
-	if why := p.UnclaimedVoter(); why != "" {
-		return model.Verdict{Reason: model.MemberUnclear, Detail: why}
+	if why := p.UnclaimedVoter(); !why.IsEmpty() {
+		return model.Verdict{Reason: model.MemberUnclear}.Saying(why)
 	}
 	if ver, ok := awaitVersion(p); ok {
 		return ver

@@ -2,7 +2,6 @@ package know
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
@@ -18,7 +17,7 @@ import (
 // If the sources contradict each other, identify returns no member. The result contradiction then tells
 // the operator what is wrong and how to correct it. Until then, the agent leaves this etcd as it
 // is, because it might be a voter.
-func (p *Pass) identify() (own model.Identity, why string) {
+func (p *Pass) identify() (own model.Identity, why say.Text) {
 	saved := p.Expected()
 	if p.Record().OffersData() {
 		saved = model.Identity{}
@@ -34,7 +33,7 @@ func (p *Pass) identify() (own model.Identity, why string) {
 	case answers && p.EtcdRuns():
 		return p.identifyByPort(runs, disk, saved)
 	case answers && disk.IsZero() && saved.IsZero(): // for example a static pod of Kubernetes
-		return model.Identity{}, fmt.Sprintf("etcd responds at %s as %s, but %s",
+		return model.Identity{}, say.Detailf("etcd responds at %s as %s, but %s",
 			p.View.Self.ClientURL, runs, problem.WithoutUnit.On(p.Config.Platform.Words).With(say.Command(model.RemoveMemberCommand(runs.Member))))
 	}
 	return p.identifyByDisk(disk, saved)
@@ -42,35 +41,35 @@ func (p *Pass) identify() (own model.Identity, why string) {
 
 // identifyByPort returns the ids that the running etcd reports. It returns a problem if that etcd
 // does not use the configured data directory.
-func (p *Pass) identifyByPort(runs, disk, saved model.Identity) (own model.Identity, contradiction string) {
+func (p *Pass) identifyByPort(runs, disk, saved model.Identity) (own model.Identity, contradiction say.Text) {
 	dir := p.View.Data.Value.Dir
 	switch {
 	case disk.IsZero() && runs != saved:
-		return model.Identity{}, fmt.Sprintf("etcd runs as %s, but its data is not in %s: set etcd.data_dir to the directory that etcd uses", runs, dir)
+		return model.Identity{}, say.Detailf("etcd runs as %s, but its data is not in %s: set etcd.data_dir to the directory that etcd uses", runs, dir)
 	case !disk.IsZero() && runs != disk:
-		return model.Identity{}, fmt.Sprintf("etcd responds at %s as %s, but %s holds %s: set etcd.data_dir to the directory that etcd uses, or stop the other process that uses this port",
+		return model.Identity{}, say.Detailf("etcd responds at %s as %s, but %s holds %s: set etcd.data_dir to the directory that etcd uses, or stop the other process that uses this port",
 			p.View.Self.ClientURL, runs, dir, disk)
 	}
-	return runs, ""
+	return runs, say.Text{}
 }
 
 // identifyByDisk returns the ids from the data directory or from the saved record. It is used while
 // etcd does not respond.
-func (p *Pass) identifyByDisk(disk, saved model.Identity) (own model.Identity, contradiction string) {
+func (p *Pass) identifyByDisk(disk, saved model.Identity) (own model.Identity, contradiction say.Text) {
 	dir := p.View.Data.Value.Dir
 	runsWithoutIDs := disk.IsZero() && saved.IsZero() && p.EtcdRuns()
 	switch {
 	case runsWithoutIDs && !p.View.Data.Known():
-		return model.Identity{}, fmt.Sprintf("etcd runs, but neither its client port %s nor its data directory shows which member it is: %s",
+		return model.Identity{}, say.Detailf("etcd runs, but neither its client port %s nor its data directory shows which member it is: %s",
 			p.View.Self.ClientURL, p.View.Data.Err)
 	case runsWithoutIDs:
-		return model.Identity{}, fmt.Sprintf("etcd runs, but its data is not in %s: set etcd.data_dir to the directory that etcd uses", dir)
+		return model.Identity{}, say.Detailf("etcd runs, but its data is not in %s: set etcd.data_dir to the directory that etcd uses", dir)
 	case disk.IsZero() || disk == saved:
-		return saved, ""
+		return saved, say.Text{}
 	case saved.IsZero() || p.WasRemoved(saved):
-		return disk, ""
+		return disk, say.Text{}
 	}
-	return model.Identity{}, fmt.Sprintf("%s holds %s, but this node was %s: if the directory belongs to another node, stop etcd and move the directory away",
+	return model.Identity{}, say.Detailf("%s holds %s, but {this node} was %s: if the directory belongs to another node, stop etcd and move the directory away",
 		dir, disk, saved)
 }
 
@@ -158,8 +157,8 @@ func (p *Pass) RemovedHere(id model.MemberID) bool {
 // UnclaimedVoter describes a voter that might run on this node, but whose data the agent cannot
 // find. For example, etcd was installed before quorumd, and etcd.data_dir names the wrong
 // directory. The agent suspects every voter that belongs to no known instance and has not responded
-// since etcd stopped on this node. If there is none, UnclaimedVoter returns "".
-func (p *Pass) UnclaimedVoter() string {
+// since etcd stopped on this node. If there is none, UnclaimedVoter returns nothing.
+func (p *Pass) UnclaimedVoter() say.Text {
 	for _, m := range p.List.Members {
 		if m.Learner || m.Name == "" || p.List.Instance(m) != "" {
 			continue
@@ -170,10 +169,10 @@ func (p *Pass) UnclaimedVoter() string {
 			}
 			p.ReadAgain(model.SourceHealth)
 		}
-		return fmt.Sprintf("member %[1]s (%[2]s) does not respond, and may be this node's member, although its data is not in %[3]s: "+
-			"set etcd.data_dir to the directory that has its data, or, if the member no longer exists, run: %[4]s", m.ID, m.Name, p.View.Data.Value.Dir, model.RemoveMemberCommand(m.ID))
+		return say.Detailf("member %s (%s) does not respond, and may be {this node}'s member, although its data is not in %s: "+
+			"set etcd.data_dir to the directory that has its data, or, if the member no longer exists, run: %s", m.ID, m.Name, p.View.Data.Value.Dir, model.RemoveMemberCommand(m.ID))
 	}
-	return ""
+	return say.Text{}
 }
 
 // SuspectUnclaimedVoter makes this node's member unclear if there is an UnclaimedVoter. The later concerns
@@ -198,21 +197,21 @@ func (p *Pass) WrongStart() *model.WrongStart {
 }
 
 // WrongStartText describes the wrong start for operators.
-func (p *Pass) WrongStartText() string {
-	return fmt.Sprintf("etcd on this node has started as %s instead of %s", p.WrongStart().Identity(), p.Expected())
+func (p *Pass) WrongStartText() say.Text {
+	return say.Detailf("etcd on {this node} has started as %s instead of %s", p.WrongStart().Identity(), p.Expected())
 }
 
-// CannotStartAgain returns why etcd would not start after a stop or a restart, or "" if it would.
-func (p *Pass) CannotStartAgain() string {
+// CannotStartAgain returns why etcd would not start after a stop or a restart, or nothing if it would.
+func (p *Pass) CannotStartAgain() say.Text {
 	switch {
 	case p.Unmounted():
-		return "etcd would not start again, because " + p.View.Data.Value.Unmounted + " is not mounted"
+		return say.Detailf("etcd would not start again, because %s is not mounted", p.View.Data.Value.Unmounted)
 	case p.WrongStart() != nil:
 		return p.WrongStartText()
 	case p.VolumeReplaced():
-		return "etcd would not start again, because its volume was replaced"
+		return say.Detail("etcd would not start again, because its volume was replaced")
 	}
-	return ""
+	return say.Text{}
 }
 
 // isWrongData reports whether the data directory has what a wrong first start has written, and the

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -29,28 +30,28 @@ func (p *Pass) IsFailing(m model.Member) bool {
 
 // NodeHealthy reports whether this node is healthy, according to facts that are at most maxAge old.
 // If it is not healthy, NodeHealthy also returns why.
-func (p *Pass) NodeHealthy(maxAge time.Duration) (bool, string) {
+func (p *Pass) NodeHealthy(maxAge time.Duration) (bool, say.Text) {
 	if p.Config.Role != model.RoleWorker {
 		me, ok := p.List.Find(p.Own)
 		switch {
 		case !ok || !IsFresh(p, model.SourceMembers, p.View.Members, maxAge):
-			return false, "this node's member is not in a recent member list"
+			return false, say.Detailf("{this node}'s member is not in a recent member list")
 		case me.Learner:
-			return false, "this node's member does not vote yet"
+			return false, say.Detailf("{this node}'s member does not vote yet")
 		case !p.IsHealthy(me, maxAge):
-			return false, "this node's member does not serve: " + p.View.Health[me.ID].Err
+			return false, say.Detailf("{this node}'s member does not serve: %s", p.View.Health[me.ID].Err)
 		}
 	}
 	if p.Config.Reboot.CheckUnits {
 		d := p.View.InactiveUnits
 		switch {
 		case !IsFresh(p, model.SourceUnits, d, p.Config.StaleAfter):
-			return false, "the state of this node's units is unknown: " + d.Err
+			return false, say.Detailf("the state of {this node}'s units is unknown: %s", d.Err)
 		case len(d.Value) > 0:
-			return false, d.Value[0] + " is not active"
+			return false, say.Detailf("%s is not active", d.Value[0])
 		}
 	}
-	return true, ""
+	return true, say.Text{}
 }
 
 // CountVoters returns the number of all voters in the list, and the number of healthy voters for
@@ -90,7 +91,7 @@ func (p *Pass) Remove(m model.Member, of model.InstanceID, why string) model.Rem
 // OwnMember returns this node's member in the member list. If no member id is known on this node,
 // it returns the member that is linked to this instance.
 func (p *Pass) OwnMember() (model.Member, bool) {
-	if m, ok := p.List.Find(p.Own); ok || p.MemberUnclear != "" {
+	if m, ok := p.List.Find(p.Own); ok || !p.MemberUnclear.IsEmpty() {
 		return m, ok
 	}
 	for _, m := range p.List.Members {

@@ -63,7 +63,7 @@ func (p *Pass) ListProblemAmong(compared []model.InstanceID) (model.Verdict, boo
 	case g.Value.ListErr != "":
 		return model.Verdict{Reason: model.ListUnavailable, Detail: g.Value.ListErr}, true
 	case !listed:
-		return model.Verdict{Reason: model.ListDiffers, Detail: "the list lacks this node"}, true
+		return model.Verdict{Reason: model.ListDiffers}.Sayingf("the list lacks {this node}"), true
 	}
 	if why := p.listDiffers(compared); why != "" {
 		return model.Verdict{Reason: model.ListDiffers, Detail: why + ": make the key cluster and the list the same on all nodes, and restart the agents that you change"}, true
@@ -124,7 +124,7 @@ func (p *Pass) fenceProblem() (model.Verdict, bool) {
 		}
 	}
 	conflict := func(other string) model.Verdict {
-		return model.Verdict{Reason: model.TagConflict, Detail: fmt.Sprintf("this node belongs to cluster %s, but %s; choose one cluster, and run on each node of the other one: %s", own.Cluster, other, JoinCommand)}
+		return model.Verdict{Reason: model.TagConflict}.Sayingf("{this node} belongs to cluster %s, but %s; choose one cluster, and run on each node of the other one: %s", own.Cluster, other, JoinCommand)
 	}
 	if own.Cluster == 0 {
 		return model.Verdict{}, false

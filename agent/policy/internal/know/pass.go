@@ -3,6 +3,7 @@ package know
 import (
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -24,7 +25,7 @@ type Pass struct {
 	// one during the pass, see SuspectUnclaimedVoter.
 	ID            model.Identity
 	Own           model.MemberID
-	MemberUnclear string
+	MemberUnclear say.Text
 	Coordinator   bool
 	Recheck       time.Time // when to decide again, in addition to the times in the verdicts
 	// These two fields become Decision.Expires and Decision.TooOld.
@@ -112,11 +113,12 @@ func (p *Pass) AfterOwnRecord(s model.Source, at time.Time) bool {
 
 // Step returns the verdict for one step of a recovery. It adds the error of the last attempt to the
 // detail.
-func (p *Pass) Step(a model.Action, detail string) model.Verdict {
+func (p *Pass) Step(a model.Action, format string, values ...any) model.Verdict {
+	ver := model.Verdict{Reason: model.Recovering, Action: a}.Sayingf(format, values...)
 	if last := p.View.Outcomes[a.Key()]; last.Failures > 0 {
-		detail += ": " + last.LastErr
+		return ver.Sayingf("%s: %s", ver.Text(), last.LastErr)
 	}
-	return model.Verdict{Reason: model.Recovering, Detail: detail, Action: a}
+	return ver
 }
 
 // Withdraw saves that this node has withdrawn its proposal.

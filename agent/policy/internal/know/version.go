@@ -1,7 +1,6 @@
 package know
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
@@ -54,9 +53,9 @@ func (p *Pass) CheckOwnVersion(v model.Version) (model.Verdict, bool) {
 	}
 	switch r := model.CheckVersion(v, cluster); r {
 	case model.EtcdTooOld:
-		return model.Verdict{Reason: r, Detail: fmt.Sprintf("this node has etcd %s, but the cluster needs %s or the next minor version", v, cluster.Line())}, true
+		return model.Verdict{Reason: r}.Sayingf("{this node} has etcd %s, but the cluster needs %s or the next minor version", v, cluster.Line()), true
 	case model.EtcdTooNew:
-		return model.Verdict{Reason: r, Detail: fmt.Sprintf("this node has etcd %s, but the cluster runs %s; upgrade all members by one minor version at a time", v, cluster.Line())}, true
+		return model.Verdict{Reason: r}.Sayingf("{this node} has etcd %s, but the cluster runs %s; upgrade all members by one minor version at a time", v, cluster.Line()), true
 	}
 	return model.Verdict{}, false
 }

@@ -115,7 +115,7 @@ func (l *leaver) findMembership() {
 		l.notMember = true
 		return
 	}
-	if l.MemberUnclear != "" {
+	if !l.MemberUnclear.IsEmpty() {
 		return
 	}
 	if l.notMember = l.RemovedHere(l.Own) || NeverFounded(l.Pass) || ClusterEnded(l.Pass); l.notMember {
@@ -140,7 +140,7 @@ func (l *leaver) findInList(neverMember bool) {
 		l.SuspectUnclaimedVoter()
 	}
 	listProvesAbsence := l.List.Via != 0 && (neverMember || l.List.Via != l.Own)
-	l.notMember = !l.isMember && l.MemberUnclear == "" && listProvesAbsence
+	l.notMember = !l.isMember && l.MemberUnclear.IsEmpty() && listProvesAbsence
 }
 
 // clusterGone reports whether the cluster of this node's saved member no longer exists. That is the
@@ -179,8 +179,8 @@ func (l *leaver) decide() model.Verdict {
 	switch {
 	case l.Config.Role == model.RoleWorker:
 		return l.afterRemoval()
-	case l.MemberUnclear != "":
-		return model.Verdict{Reason: model.MemberUnclear, Detail: l.MemberUnclear}
+	case !l.MemberUnclear.IsEmpty():
+		return model.Verdict{Reason: model.MemberUnclear}.Saying(l.MemberUnclear)
 	case l.clusterGone():
 		return join.DeleteSavedMember(l.Pass, l.Record())
 	case l.notMember:

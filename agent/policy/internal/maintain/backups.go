@@ -107,7 +107,7 @@ func makesBackups(p *know.Pass) bool {
 
 // candidatesBefore returns the candidates that come before this node's member, if that is one.
 func candidatesBefore(p *know.Pass) (before []model.Member, isCandidate bool) {
-	knowsOwnMember := p.Own != 0 && p.MemberUnclear == ""
+	knowsOwnMember := p.Own != 0 && p.MemberUnclear.IsEmpty()
 	if !p.HasList || !knowsOwnMember || verify.InDoubt(p) {
 		return nil, false
 	}

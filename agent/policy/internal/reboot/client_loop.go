@@ -103,5 +103,5 @@ func refusesRepeat(p *know.Pass) bool {
 
 // repeatText does not name the client, because its id is enough to release its lock.
 func repeatText(p *know.Pass) string {
-	return warn.Describe(p.Config, problem.ClientRepeats, say.Name(p.View.Self.OS))
+	return warn.Describe(p.Config, problem.ClientRepeats, say.Name(p.View.Self.OS)).String()
 }

@@ -69,7 +69,7 @@ func notStopped(p *know.Pass) (out []string) {
 		}
 	}
 	if old := olderAgents(p); old != nil {
-		out = append(out, warn.Describe(p.Config, problem.PauseIgnored, say.Nodes(old)))
+		out = append(out, warn.Describe(p.Config, problem.PauseIgnored, say.Nodes(old)).String())
 	}
 	return out
 }

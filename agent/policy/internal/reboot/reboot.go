@@ -1,7 +1,6 @@
 package reboot
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -179,7 +178,7 @@ func scriptFailed(p *know.Pass) (model.Verdict, bool) {
 	ver := model.Verdict{Reason: model.ScriptFailed, Detail: r.LastErr, Recheck: r.Ended.Add(waits.ScriptsAgain)}
 	if r.Failures >= drainAttempts {
 		ver.Recheck = r.Ended.Add(waits.DrainAgain)
-		ver.Detail += fmt.Sprintf("; after %d failures in a row, this node tries only once a day, and after: systemctl restart quorumd", r.Failures)
+		ver = ver.Sayingf("%s; after %d failures in a row, {this node} tries only once a day, and after: systemctl restart quorumd", ver.Text(), r.Failures)
 	}
 	if r.Failures == 0 || !p.Now.Before(ver.Recheck) {
 		return model.Verdict{}, false

@@ -19,10 +19,10 @@ func withLock(p *know.Pass, h model.Holder) model.Verdict {
 		return ver
 	}
 	if h.Reason == model.LockForRestart {
-		return model.Verdict{Reason: model.EtcdUnresponsive, Detail: "the lock is held to restart this node's member"} // ConcernElection releases the lock
+		return model.Verdict{Reason: model.EtcdUnresponsive}.Sayingf("the lock is held to restart {this node}'s member") // ConcernElection releases the lock
 	}
 	if h.Reason == model.LockForRejoin {
-		return model.Verdict{Reason: model.Rejoining, Detail: "the lock is held to replace this node's member"} // ConcernVerify releases the lock
+		return model.Verdict{Reason: model.Rejoining}.Sayingf("the lock is held to replace {this node}'s member") // ConcernVerify releases the lock
 	}
 	if h.Reason == model.LockForRemoval {
 		return model.Verdict{Reason: model.RemovingNode, Detail: "the lock is held for the " + h.Why} // ConcernLeave releases the lock
@@ -30,7 +30,7 @@ func withLock(p *know.Pass, h model.Holder) model.Verdict {
 	same := h.Boot == p.View.Self.Boot
 	switch {
 	case h.Phase == model.Reserved && !same:
-		return model.Verdict{Reason: model.ReleasingLock, Detail: "this node reserved the slot before the machine rebooted", Action: h.Release()}
+		return model.Verdict{Reason: model.ReleasingLock, Action: h.Release()}.Sayingf("{this node} reserved the slot before the machine rebooted")
 	case h.Reason == model.LockForChange:
 		return restart.Step(p)
 	case h.Reason == model.LockForDefrag && same:
@@ -242,7 +242,7 @@ func finishReboot(p *know.Pass, h model.Holder) model.Verdict {
 // healthy. If RequestID is not empty, the agent then also accepts the request with this id.
 func settledRelease(p *know.Pass, h model.Holder, requestID string) model.Verdict {
 	if ok, what := p.NodeHealthy(p.Config.FreshWithin); !ok {
-		return model.Verdict{Reason: model.AwaitHealthy, Detail: what, Tasks: []model.Task{model.PollFast{}}}
+		return model.Verdict{Reason: model.AwaitHealthy, Tasks: []model.Task{model.PollFast{}}}.Saying(what)
 	}
 	r := h.Release()
 	r.Answers = requestID
@@ -264,7 +264,7 @@ func whyNotRecovered(p *know.Pass, h model.Holder) (model.Verdict, bool) {
 	}
 	due := (!ran || !r.Done()) && !p.Now.Before(again)
 	if ok, what := p.NodeHealthy(p.Config.StaleAfter); !ok {
-		ver := model.Verdict{Reason: model.AwaitHealthy, Detail: what, Tasks: []model.Task{model.PollFast{}}}
+		ver := model.Verdict{Reason: model.AwaitHealthy, Tasks: []model.Task{model.PollFast{}}}.Saying(what)
 		if due && p.State.ScriptsFor == h.Revision {
 			ver.Tasks = append(ver.Tasks, run) // continue scripts that have started
 		}

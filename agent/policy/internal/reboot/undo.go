@@ -87,7 +87,7 @@ func UndoBeforeRelease(p *know.Pass, ver model.Verdict) (model.Verdict, bool) {
 	case answers:
 		p.State.AwaitsAbort = r.ID
 	case step.Detail == "":
-		step.Detail = ver.Detail
+		step = step.Saying(ver.Text())
 	}
 	step.Blocks, step.Tasks = ver.Blocks, append(step.Tasks, ver.Tasks...)
 	step.Recheck = model.FirstOf(step.Recheck, ver.Recheck)
@@ -177,5 +177,5 @@ func abortBlocker(p *know.Pass) (model.Verdict, bool) {
 	if r := disrupt.AbortOutcome(p); p.State.Aborting && r.Failures > 0 {
 		return model.Verdict{Reason: model.ScriptFailed, Detail: r.LastErr}, true
 	}
-	return model.Verdict{Reason: model.AbortRebootScripts, Detail: "this node undoes a reboot that has not happened"}, p.State.Aborting
+	return model.Verdict{Reason: model.AbortRebootScripts}.Sayingf("{this node} undoes a reboot that has not happened"), p.State.Aborting
 }

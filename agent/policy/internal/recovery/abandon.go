@@ -146,7 +146,7 @@ func followRecovery(p *know.Pass, rec model.Record, from model.InstanceID) model
 	ver, wait := fence.ReplaceTag(p, rec.Cluster, next)
 	if !wait {
 		rec.Recovery = &model.Recovery{Lost: rec.Cluster, Agreed: true, Survivors: []model.InstanceID{from}, LeftTo: from}
-		ver = p.Step(model.WriteRecord{Why: "another node continues", Record: rec}, fmt.Sprintf("cluster %s of %s has replaced the cluster of this node", next, from))
+		ver = p.Step(model.WriteRecord{Why: "another node continues", Record: rec}, "cluster %s of %s has replaced the cluster of {this node}", next, from)
 	}
 	ver.Tasks = []model.Task{model.WatchGroup{Every: 5 * time.Second}, model.PollFast{}}
 	return ver

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -56,7 +55,7 @@ func dataLeft(p *know.Pass, discard bool) (model.Verdict, bool) {
 	case discard:
 		return model.Verdict{}, false
 	case !complete && (p.View.Region.Err != "" || p.View.Store.Err != ""):
-		return refused("an old cluster may exist, because this node cannot read a witness: %s%s", p.View.Region.Err+p.View.Store.Err, remedy), true
+		return refused("an old cluster may exist, because {this node} cannot read a witness: %s%s", p.View.Region.Err+p.View.Store.Err, remedy), true
 	case !complete:
 		return model.Verdict{Reason: model.RequestAccepted, Detail: unread.Detail}, true
 	}
@@ -119,7 +118,7 @@ func permitNewCluster(p *know.Pass) (model.Verdict, bool) {
 		if ver, blocked := detachedData(p); blocked {
 			return ver, true
 		}
-		return fence.ChangeTag(p, model.RequestAccepted, model.DeleteTag{Value: tag}, "deleting the tag quorumd:cluster-id="+tag), true
+		return fence.ChangeTag(p, model.RequestAccepted, model.DeleteTag{Value: tag}, "deleting the tag quorumd:cluster-id=%s", tag), true
 	}
 	if allowed, _ := witness.FreshStartAllowed(p); allowed {
 		return model.Verdict{}, false
@@ -169,16 +168,16 @@ func ClusterMayExist(p *know.Pass) (model.Verdict, bool) {
 		}
 	}
 	if why := p.NotMounted(); why != "" {
-		return refused("this node may have etcd data: %s", why), true
+		return refused("{this node} may have etcd data: %s", why), true
 	}
-	if p.MemberUnclear != "" {
-		return refused("this node may have etcd data: %s", p.MemberUnclear), true
+	if !p.MemberUnclear.IsEmpty() {
+		return refused("{this node} may have etcd data: %s", p.MemberUnclear), true
 	}
 	if !p.View.Data.Known() || !p.View.Data.Value.Empty {
-		return refused("this node has etcd data: first start its member, or archive its data directory"), true
+		return refused("{this node} has etcd data: first start its member, or archive its data directory"), true
 	}
 	if name, forming := otherProposer(p, p.Record()); forming {
-		return refused("this node and %s are already forming cluster %s: no new cluster is needed", name, p.Record().Proposal.ClusterID()), true
+		return refused("{this node} and %s are already forming cluster %s: no new cluster is needed", name, p.Record().Proposal.ClusterID()), true
 	}
 	return model.Verdict{}, false
 }
@@ -230,5 +229,5 @@ func mayHaveMember(p *know.Pass, id model.InstanceID) (model.Verdict, bool) {
 
 // refused returns the verdict that refuses a request for the given reason.
 func refused(format string, args ...any) model.Verdict {
-	return model.Verdict{Reason: model.RequestRefused, Detail: fmt.Sprintf(format, args...)}
+	return model.Verdict{Reason: model.RequestRefused}.Sayingf(format, args...)
 }

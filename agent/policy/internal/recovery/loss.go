@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -150,7 +151,7 @@ func continueRecovery(p *know.Pass, rec model.Record) model.Verdict {
 // reads the tags and the group again. Earlier responses of AWS can lack a member that has just
 // joined. If the quorum is still lost, the node agrees to the recovery.
 func proveLoss(p *know.Pass, rec model.Record) model.Verdict {
-	ver := model.Verdict{Reason: model.QuorumLost, Detail: "too few voters are left for a quorum; this node recovers the cluster when AWS confirms the loss"}
+	ver := model.Verdict{Reason: model.QuorumLost}.Sayingf("too few voters are left for a quorum; {this node} recovers the cluster when AWS confirms the loss")
 	t, g, since := p.View.Tagged, p.View.Group, p.State.LostSince.Add(know.GroupFresh)
 	p.PrefetchHistory(p.State.LostSince)
 	switch {
@@ -158,10 +159,10 @@ func proveLoss(p *know.Pass, rec model.Record) model.Verdict {
 		ver.Recheck = since
 		return ver
 	case !know.ReadSince(p, model.SourceTagged, t, since):
-		ver.Detail += ": reading the tags quorumd:member: " + t.Err
+		ver = ver.Sayingf("%s: reading the tags quorumd:member: %s", ver.Text(), t.Err)
 		return ver
 	case !know.ReadSince(p, model.SourceGroup, g, since):
-		ver.Detail += ": reading the group: " + g.Err
+		ver = ver.Sayingf("%s: reading the group: %s", ver.Text(), g.Err)
 		return ver
 	}
 	if ver, wait := superseded(p, rec.Cluster, p.State.LostSince); wait {
@@ -174,7 +175,7 @@ func proveLoss(p *know.Pass, rec model.Record) model.Verdict {
 		return ver
 	}
 	if awaitsOperator(p) {
-		return askToAllow(decisionText(p))
+		return askToAllow(say.Detail(decisionText(p)))
 	}
 	return agreeToRecover(p, rec)
 }

@@ -1,10 +1,10 @@
 package recovery
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
@@ -27,13 +27,13 @@ func superseded(p *know.Pass, lost model.ClusterID, since time.Time) (model.Verd
 	if _, read := p.Region(since); !read {
 		return model.Verdict{Reason: model.QuorumLost, Detail: "too few voters are left for a quorum; reading the tags of other instances: " + p.View.Region.Err}, true
 	}
-	replaced := fmt.Sprintf("cluster %s has replaced the cluster of this node, and ", last)
+	replaced := say.Detailf("cluster %s has replaced the cluster of {this node}", last)
 	if id := laterMember(p, lost); id != "" {
-		return model.Verdict{Reason: model.TagConflict, Detail: replaced + fmt.Sprintf("%s may have its data; set the group's tag quorumd:cluster-id to %s", id, last)}, true
+		return model.Verdict{Reason: model.TagConflict}.Sayingf("%s, and %s may have its data; set the group's tag quorumd:cluster-id to %s", replaced, id, last), true
 	}
 	// If an operator has kept the old cluster, that cluster has the later backups.
 	if s := h.BackupFor(last); h.Follows(s.Cluster(), lost) && h[s.Cluster()].LastSeen().After(h[lost].LastSeen()) {
-		return model.Verdict{Reason: model.TagConflict, Detail: replaced + fmt.Sprintf("has the newer backup %s; to continue with it, replace this instance, then run: %s", s, model.RecoverCommand)}, true
+		return model.Verdict{Reason: model.TagConflict}.Sayingf("%s, and has the newer backup %s; to continue with it, replace {this instance}, then run: %s", replaced, s, model.RecoverCommand), true
 	}
 	return model.Verdict{}, false
 }
@@ -45,11 +45,11 @@ func tagOwnCluster(p *know.Pass, own model.ClusterID) model.Verdict {
 	tag := p.View.Group.Value.ClusterTag
 	switch old := p.View.Group.Value.TagID(); {
 	case tag == "" && isOnlyCluster(p, own):
-		return fence.ChangeTag(p, model.QuorumLost, model.WriteTag{Cluster: own}, "the group's tag quorumd:cluster-id is missing, so this node writes it again")
+		return fence.ChangeTag(p, model.QuorumLost, model.WriteTag{Cluster: own}, "the group's tag quorumd:cluster-id is missing, so {this node} writes it again")
 	case fence.IsWrongTag(p, old):
-		return fence.ChangeTag(p, model.QuorumLost, model.ReplaceTag{Old: old, New: own}, "the group's tag names cluster "+tag+", which is older or of another group, so this node corrects it")
+		return fence.ChangeTag(p, model.QuorumLost, model.ReplaceTag{Old: old, New: own}, "the group's tag names cluster %s, which is older or of another group, so {this node} corrects it", tag)
 	}
-	return model.Verdict{Reason: model.QuorumLost, Detail: fence.OtherTagText(p, own)}
+	return model.Verdict{Reason: model.QuorumLost}.Saying(fence.OtherTagText(p, own))
 }
 
 // isOnlyCluster reports whether all witnesses were read, and no node or instance has a cluster that
@@ -74,7 +74,7 @@ func recordSuccessor(p *know.Pass, r *model.Recovery, id model.ClusterID) (model
 	if !p.Config.Backups() || last.Done() || survivorGivesUp {
 		return model.Verdict{}, false
 	}
-	return p.Step(write, "recording cluster "+id.String()+" in the backup store"), true
+	return p.Step(write, "recording cluster %s in the backup store", id), true
 }
 
 // laterMember returns an instance outside the group that possibly has a member of a cluster with

@@ -3,6 +3,7 @@ package recovery
 import (
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -21,9 +22,9 @@ func requestAllows(p *know.Pass) bool {
 }
 
 // askToAllow returns the verdict that waits until an operator allows the recovery.
-func askToAllow(cause string) model.Verdict {
-	return model.Verdict{Reason: model.QuorumLost, Detail: cause + "; to continue, run on this node: " + model.AllowCommand,
-		Recovery: model.RecoveryStep{Text: cause, Undecided: true}}
+func askToAllow(cause say.Text) model.Verdict {
+	return model.Verdict{Reason: model.QuorumLost, Recovery: model.RecoveryStep{Words: cause, Undecided: true}}.
+		Sayingf("%s; to continue, run on {this node}: %s", cause, model.AllowCommand)
 }
 
 // decisionText describes what an operator must know before the decision to allow the recovery.

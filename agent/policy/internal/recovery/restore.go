@@ -202,7 +202,7 @@ func onlySnapshotLeft(p *know.Pass, s model.StoredSnapshot) (model.Verdict, bool
 	case lost == 0:
 		return refused("the group's tag quorumd:cluster-id is %q, so the group has no lost cluster", g.Value.ClusterTag), true
 	case model.TaggedCluster(p.View).String() != g.Value.ClusterTag:
-		return refused("this node was a member of cluster %s, and the group's tag names cluster %s: run the command on another node", model.TaggedCluster(p.View), g.Value.ClusterTag), true
+		return refused("{this node} was a member of cluster %s, and the group's tag names cluster %s: run the command on another node", model.TaggedCluster(p.View), g.Value.ClusterTag), true
 	case p.View.Data.Value.LowSpace != "":
 		return refused("%s", p.View.Data.Value.LowSpace), true
 	case !know.IsFresh(p, model.SourceVersions, etcd, know.VersionFresh) && etcd.Err == "":
@@ -322,7 +322,7 @@ func restoreData(p *know.Pass, rec model.Record, next *model.Proposal) model.Ver
 		rec.Recovery = nil
 		return model.Verdict{Reason: model.Recovering, Detail: "another node continues with the data of cluster " + r.Lost.String(), Action: model.WriteRecord{Why: "another node continues", Record: rec}}
 	case !reserved:
-		return p.Step(*claim, "reserving the data of cluster "+claim.Lost.String()+" in the backup store")
+		return p.Step(*claim, "reserving the data of cluster %s in the backup store", claim.Lost)
 	case !know.ReadSince(p, model.SourceGroup, g, since) || !read:
 		return model.Verdict{Reason: model.Recovering, Detail: "reading the group and the backup store again: " + p.View.Store.Err}
 	}
@@ -330,9 +330,9 @@ func restoreData(p *know.Pass, rec model.Record, next *model.Proposal) model.Ver
 		return ver
 	}
 	build := buildAction(p, r, next, "lost-")
-	ver := p.Step(build, "restoring "+r.Snapshot.String())
+	ver := p.Step(build, "restoring %s", r.Snapshot)
 	if p.View.Outcomes[build.Key()].Failures > 0 {
-		ver.Detail += "; to choose another backup, run on this node: quorumd recover --yes --snapshot NAME"
+		ver = ver.Sayingf("%s; to choose another backup, run on {this node}: quorumd recover --yes --snapshot NAME", ver.Text())
 	}
 	return ver
 }

@@ -55,11 +55,11 @@ func (c BackupChoice) doubt() string {
 
 // AskForBackup returns the verdict of a node that waits until an operator chooses how to continue.
 // The parameter cause says why there is no cluster.
-func AskForBackup(p *know.Pass, c BackupChoice, cause string) model.Verdict {
+func AskForBackup(p *know.Pass, c BackupChoice, cause say.Text) model.Verdict {
 	if c.inDoubt() {
-		return witness.AskOperator(problem.StoreConflict, say.Detail(cause), say.Detail(c.doubt()))
+		return witness.AskOperator(problem.StoreConflict, cause, say.Detail(c.doubt()))
 	}
-	return c.named(askAbout(p, c, say.Detail(cause)))
+	return c.named(askAbout(p, c, cause))
 }
 
 // named returns the verdict with this choice's backup, so that quorumd recover restores the same one.
@@ -126,9 +126,9 @@ func ContinueCluster(p *know.Pass) model.Verdict {
 // see [model.ClaimData]. The others wait for the cluster of that node.
 func restoreNewest(p *know.Pass) model.Verdict {
 	g := p.View.Group.Value
-	missing := "no member of cluster " + g.ClusterTag + " responds"
+	missing := say.Detailf("no member of cluster %s responds", g.ClusterTag)
 	if g.Ends() {
-		return model.Verdict{Reason: model.ClusterMissing, Detail: missing + ", and the group was scaled to zero"}
+		return model.Verdict{Reason: model.ClusterMissing}.Sayingf("%s, and the group was scaled to zero", missing)
 	}
 	tagged, err := model.ParseID[model.ClusterID](g.ClusterTag)
 	if err != nil {
@@ -144,10 +144,10 @@ func restoreNewest(p *know.Pass) model.Verdict {
 	case c.ofOtherGroup() && prefersOwnChain(p, c):
 		// Another tool has set the tag to that of another group. The store still knows this group's own
 		// cluster, so the node writes the right tag after this step.
-		return fence.ChangeTag(p, model.ClusterMissing, model.DeleteTag{Value: g.ClusterTag}, c.Elsewhere+", so this node corrects the group's tag")
+		return fence.ChangeTag(p, model.ClusterMissing, model.DeleteTag{Value: g.ClusterTag}, "%s, so {this node} corrects the group's tag", c.Elsewhere)
 	case c.hasRival() && builderOf(p, tagged) != "":
 		// A recovery changes the tag before it records the new cluster in the store.
-		return model.Verdict{Reason: model.ClusterMissing, Detail: missing + " yet, but " + string(builderOf(p, tagged)) + " is starting it"}
+		return model.Verdict{Reason: model.ClusterMissing}.Sayingf("%s yet, but %s is starting it", missing, builderOf(p, tagged))
 	case c.ofOtherGroup() || c.inDoubt():
 		return AskForBackup(p, c, missing)
 	case c.Last != tagged:
@@ -155,7 +155,7 @@ func restoreNewest(p *know.Pass) model.Verdict {
 		ver.Reason = model.ClusterMissing
 		return c.named(ver)
 	case c.Found() && isTooNew(p, c.Backup):
-		return c.named(witness.AskOperator(problem.BackupTooNew, say.Detail(missing), say.Name(fmt.Sprint(c.Backup.Etcd)), say.Name(p.View.EtcdVersion.Value)))
+		return c.named(witness.AskOperator(problem.BackupTooNew, missing, say.Name(fmt.Sprint(c.Backup.Etcd)), say.Name(p.View.EtcdVersion.Value)))
 	case !c.Found() || !restoresAlone(p, c):
 		return AskForBackup(p, c, missing)
 	}
@@ -204,14 +204,16 @@ func restoreAlone(p *know.Pass, c BackupChoice) (ver model.Verdict) {
 	have, _, claim := dataOwner(p, &model.Recovery{Lost: c.Last, Snapshot: c.Backup})
 	if claim == nil && have.Instance != p.View.Self.Instance {
 		ver = awaitState(have.Instance) // if EC2 has terminated it, another node must continue
-		ver.Reason, ver.Detail = model.ClusterMissing, string(have.Instance)+" continues with a backup, and this node then joins; to see its progress, run quorumd status there"
+		ver.Reason = model.ClusterMissing
+		ver = ver.Sayingf("%s continues with a backup, and {this node} then joins; to see its progress, run quorumd status there", have.Instance)
 		if p.View.Instances.Value[have.Instance].State == model.InstanceNotFound && witness.IsOwn(p.View, model.StoredCluster{Name: p.View.Self.ClusterName, Group: have.Group}) {
-			ver.Detail = string(have.Instance) + " has begun to restore a backup, but EC2 does not know this instance; if it no longer exists, run: quorumd recover --yes " + model.AbandonFlag(have.Instance)
+			ver.Detail = string(have.Instance) + " has begun to restore a backup, but EC2 does not know that instance; if it no longer exists, run: quorumd recover --yes " + model.AbandonFlag(have.Instance)
 		}
 		return ver
 	}
 	if ver = beginRestore(p, c.Backup); ver.Action == nil {
-		ver.Reason, ver.Detail = model.ClusterMissing, "this node cannot restore the newest backup yet: "+ver.Detail
+		ver.Reason = model.ClusterMissing
+		return ver.Sayingf("{this node} cannot restore the newest backup yet: %s", ver.Text())
 	}
 	return ver
 }
@@ -224,9 +226,9 @@ func followChain(p *know.Pass, old, later model.ClusterID) model.Verdict {
 		ver, blocked = voterOutside(p)
 	}
 	if !blocked {
-		ver = fence.ChangeTag(p, model.Recovering, model.ReplaceTag{Old: old, New: later}, "this node corrects the tag")
+		ver = fence.ChangeTag(p, model.Recovering, model.ReplaceTag{Old: old, New: later}, "{this node} corrects the tag")
 	}
-	ver.Detail = fmt.Sprintf("the group's tag names cluster %s, but cluster %s is newer: %s", old, later, ver.Detail)
+	ver = ver.Sayingf("the group's tag names cluster %s, but cluster %s is newer: %s", old, later, ver.Text())
 	ver.Tasks = append(watchSurvivors(p, 5*time.Second), model.PollFast{})
 	return ver
 }
@@ -318,7 +320,7 @@ func tagForRestore(p *know.Pass, r model.Request, c BackupChoice) model.Verdict 
 	default:
 		id = c.Last
 	}
-	return fence.ChangeTag(p, model.Recovering, model.WriteTag{Cluster: id}, "writing the tag quorumd:cluster-id="+id.String())
+	return fence.ChangeTag(p, model.Recovering, model.WriteTag{Cluster: id}, "writing the tag quorumd:cluster-id=%s", id)
 }
 
 // NewChain returns an id that no cluster has. A restore needs a lost cluster, whose entry in the
@@ -343,12 +345,12 @@ func beginsChain(p *know.Pass, tagged model.ClusterID) bool {
 // askToRepeatCopy returns the verdict of a node whose group's tag begins a new chain. The request
 // possibly runs on another node, or was interrupted.
 func askToRepeatCopy(p *know.Pass) model.Verdict {
-	const cause = "an operator has begun to restore a backup with --other-cluster, but no node restores it yet"
+	cause := say.Detail("an operator has begun to restore a backup with --other-cluster, but no node restores it yet")
 	c := ChooseBackup(p, 0)
 	if c.inDoubt() || !c.Found() {
 		return AskForBackup(p, c, cause)
 	}
-	return c.named(witness.AskOperator(problem.RepeatRestore, say.Detail(cause)))
+	return c.named(witness.AskOperator(problem.RepeatRestore, cause))
 }
 
 // tagIsCopy reports whether the cluster in the group's tag belongs to another group that still

@@ -1,10 +1,10 @@
 package recovery
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -33,7 +33,7 @@ func tagReturnedCluster(p *know.Pass, id model.ClusterID) model.Verdict {
 		found, _, _ := witness.All(p)
 		ver = fence.WriteTagAgain(p, id, found)
 	default:
-		ver = fence.ChangeTag(p, model.QuorumLost, model.ReplaceTag{Old: old, New: id}, "the group's tag names the older cluster "+old.String()+", so this node corrects it")
+		ver = fence.ChangeTag(p, model.QuorumLost, model.ReplaceTag{Old: old, New: id}, "the group's tag names the older cluster %s, so {this node} corrects it", old)
 	}
 	ver.Tasks = append(watchSurvivors(p, 5*time.Second), model.PollFast{})
 	return ver
@@ -48,7 +48,7 @@ func offerData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 	case offers && offerIsVoid(p, rec):
 		rec.Join(0, 0, model.Volume{})
 		rec.Recovery = nil
-		return p.Step(model.WriteRecord{Why: "offer withdrawn", Record: rec}, "no recovery needs the data on this node"), true
+		return p.Step(model.WriteRecord{Why: "offer withdrawn", Record: rec}, "no recovery needs the data on {this node}"), true
 	case offers:
 		ver := joinRecovery(p, rec)
 		if ver.Action == nil {
@@ -75,7 +75,7 @@ func offerData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 	}
 	rec.Cluster, rec.Proposal = p.View.Data.Value.Cluster, nil
 	rec.Recovery = &model.Recovery{Lost: rec.Cluster}
-	return p.Step(model.WriteRecord{Why: "data offered", Record: rec}, "this node has data of cluster "+rec.Cluster.String()), true
+	return p.Step(model.WriteRecord{Why: "data offered", Record: rec}, "{this node} has data of cluster %s", rec.Cluster), true
 }
 
 // tagOffer returns the next step to tag this instance, so that a survivor that cannot reach this agent finds its
@@ -116,7 +116,7 @@ func joinRecovery(p *know.Pass, rec model.Record) model.Verdict {
 		r.Agreed, r.Allowed, r.Committed = true, false, lastCommitted(p)
 		r.Survivors = slices.DeleteFunc(survivors, func(id model.InstanceID) bool { return id == self })
 		slices.Sort(r.Survivors)
-		return p.Step(model.WriteRecord{Why: "recovery", Record: rec}, "the data on this node takes part in the recovery")
+		return p.Step(model.WriteRecord{Why: "recovery", Record: rec}, "the data on {this node} takes part in the recovery")
 	}
 	for _, s := range others {
 		if s.Recovery.UnderWay() && slices.Contains(s.Recovery.Survivors, self) {
@@ -124,13 +124,12 @@ func joinRecovery(p *know.Pass, rec model.Record) model.Verdict {
 			return agree(append(slices.Clone(s.Recovery.Survivors), s.ID))
 		}
 	}
-	ver := model.Verdict{Reason: model.QuorumLost, Detail: fmt.Sprintf("this node has data of cluster %s from another instance, and no member responds", r.Lost)}
-	if why := awaitsMembers(p, others); why != "" {
-		ver.Detail += "; " + why
-		return ver
+	ver := model.Verdict{Reason: model.QuorumLost}.Sayingf("{this node} has data of cluster %s from another instance, and no member responds", r.Lost)
+	if why := awaitsMembers(p, others); !why.IsEmpty() {
+		return ver.Sayingf("%s; %s", ver.Text(), why)
 	}
 	if !r.Allowed && !recoveryAllowed(p) {
-		return askToAllow(ver.Detail + "; other volumes may have newer data")
+		return askToAllow(say.Detailf("%s; other volumes may have newer data", ver.Text()))
 	}
 	if wait, blocked := confirmNoVoters(p); blocked {
 		return wait
@@ -147,26 +146,26 @@ func joinRecovery(p *know.Pass, rec model.Record) model.Verdict {
 }
 
 // awaitsMembers returns why the nodes with returned volumes must not recover the cluster among
-// themselves, or "" if they can.
-func awaitsMembers(p *know.Pass, others []know.Survivor) string {
+// themselves, or nothing if they can.
+func awaitsMembers(p *know.Pass, others []know.Survivor) say.Text {
 	g := p.View.Group.Value
 	_, read := p.Region(time.Time{})
 	members := know.SurvivorNames(others, func(s know.Survivor) bool { return s.Recovery == nil || !p.View.Peers[s.ID].Value.OffersData() })
 	switch {
 	case !read:
-		return "reading the tags of other groups and instances: " + p.View.Region.Err
+		return say.Detailf("reading the tags of other groups and instances: %s", p.View.Region.Err)
 	case isCopiedCluster(p):
-		return witness.OwnerOf(p.View, p.View.Record.Cluster).Elsewhere + ", so this data is probably a copy: move " + p.View.Data.Value.Dir + " away"
+		return say.Detailf("%s, so this data is probably a copy: move %s away", witness.OwnerOf(p.View, p.View.Record.Cluster).Elsewhere, p.View.Data.Value.Dir)
 	case g.ClusterTag != p.View.Record.Cluster.String():
 		return fence.OtherTagText(p, p.View.Record.Cluster)
 	case g.Ends():
-		return "the group was scaled to zero"
+		return say.Detail("the group was scaled to zero")
 	case members != "":
-		return "it takes part if these instances recover the cluster: " + members
+		return say.Detailf("it takes part if these instances recover the cluster: %s", members)
 	case slices.ContainsFunc(p.OthersRecoveries(), (*model.Recovery).UnderWay):
-		return "another node already continues without this data"
+		return say.Detail("another node already continues without this data")
 	}
-	return ""
+	return say.Text{}
 }
 
 // isCopiedCluster reports whether the cluster of the offered data probably belongs to another group.

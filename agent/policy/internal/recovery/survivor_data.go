@@ -1,8 +1,7 @@
 package recovery
 
 import (
-	"fmt"
-
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -62,16 +61,16 @@ func buildData(p *know.Pass, rec model.Record, next *model.Proposal) model.Verdi
 	build.Confirmed = p.State.Verify.Findings.Confirms(p.View.Data.Value.Member)
 	failures := p.View.Outcomes[build.Key()].Failures
 	if r.Snapshot.Name != "" {
-		ver := p.Step(build, "restoring "+r.Snapshot.String()+", which is newer than the data that is left")
+		ver := p.Step(build, "restoring %s, which is newer than the data that is left", r.Snapshot)
 		if failures > 0 {
-			ver.Detail += "; to continue with the older data instead, set recover.snapshot to off in quorumd.yaml, and run: systemctl restart quorumd"
+			ver = ver.Sayingf("%s; to continue with the older data instead, set recover.snapshot to off in quorumd.yaml, and run: systemctl restart quorumd", ver.Text())
 		}
 		return ver
 	}
 	if p.View.Data.Value.Empty && failures >= know.SaveAttempts {
 		return lostInRecovery(p)
 	}
-	ver := p.Step(build, "building the data of cluster "+next.ClusterID().String())
+	ver := p.Step(build, "building the data of cluster %s", next.ClusterID())
 	// Each attempt copies the database, and only an operator can end this refusal.
 	refused := failures >= know.FailureLimit && p.View.Outcomes[build.Key()].Result == model.DataAlarm{}
 	if refused && !build.Confirmed {
@@ -94,7 +93,7 @@ func compareBackup(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	case r.Snapshot.Name != "" && !allowed:
 		r.Snapshot, r.End = model.StoredSnapshot{}, model.LogEnd{} // the node reads the end of its own log again
-		return p.Step(model.WriteRecord{Why: "backup compared", Record: rec}, "this node continues without the backup"), true
+		return p.Step(model.WriteRecord{Why: "backup compared", Record: rec}, "{this node} continues without the backup"), true
 	case r.Snapshot.Name != "" || !p.Config.Backups() || last.Failures >= know.FailureLimit:
 		return model.Verdict{}, false
 	case !last.Done():
@@ -115,7 +114,7 @@ func compareBackup(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 	if allowed {
 		r.Snapshot, r.End = s.StoredSnapshot, end
 	}
-	return p.Step(model.WriteRecord{Why: "backup compared", Record: rec}, "the backup "+s.String()+" is newer than the data that is left"), true
+	return p.Step(model.WriteRecord{Why: "backup compared", Record: rec}, "the backup %s is newer than the data that is left", s), true
 }
 
 // adoptData returns the next step to make this node the first member of the new cluster. The data
@@ -140,16 +139,16 @@ func adoptData(p *know.Pass, rec model.Record, next *model.Proposal) model.Verdi
 	rec.EtcdStarted, rec.Adopted, rec.Proposal = true, adopted, nil
 	rec.Voters = []model.Voter{{Member: rec.Member, Instance: p.View.Self.Instance, PeerURL: next.Members[0].PeerURL}}
 	rec.Endpoints = []string{p.View.Self.ClientURL}
-	return p.Step(model.WriteRecord{Why: "successor", Record: rec}, "cluster "+id.String()+" is ready")
+	return p.Step(model.WriteRecord{Why: "successor", Record: rec}, "cluster %s is ready", id)
 }
 
 // lostInRecovery returns the verdict of a node whose data is missing during the recovery.
 func lostInRecovery(p *know.Pass) model.Verdict {
-	remedy := "restore a snapshot: quorumd restore"
+	remedy := say.Detail("restore a snapshot: quorumd restore")
 	if others := know.SurvivorNames(p.Survivors(), func(know.Survivor) bool { return true }); others != "" {
-		remedy = fmt.Sprintf("to continue with the data of %s, terminate this instance: %s", others, model.TerminateCommand(p.View.Self.Instance))
+		remedy = say.Detailf("to continue with the data of %s, terminate {this instance}: %s", others, model.TerminateCommand(p.View.Self.Instance))
 	}
-	return model.Verdict{Reason: model.DataLost, Detail: "the data was lost during the recovery; " + remedy}
+	return model.Verdict{Reason: model.DataLost}.Sayingf("the data was lost during the recovery; %s", remedy)
 }
 
 // saveLogEnd reads and saves the last position in the log of the stopped etcd.
@@ -163,13 +162,13 @@ func saveLogEnd(p *know.Pass, rec model.Record) model.Verdict {
 	case !known:
 		return p.Step(read, "reading the end of etcd's log")
 	}
-	detail := "the log ends at " + end.String()
+	detail := say.Detailf("the log ends at %s", end)
 	if p.IsWrong(p.View.Data.Value.Member) {
-		end, detail = model.WrongLog, "the data of this node is wrong, so the new cluster does not get it"
+		end, detail = model.WrongLog, say.Detailf("the data of {this node} is wrong, so the new cluster does not get it")
 	}
 	r := *rec.Recovery
 	r.End, rec.Recovery = end, &r
-	return p.Step(model.WriteRecord{Why: "log end", Record: rec}, detail)
+	return p.Step(model.WriteRecord{Why: "log end", Record: rec}, "%s", detail)
 }
 
 // sinceStop returns the outcome of an action, or zero if the action last ran before etcd stopped.
@@ -188,10 +187,10 @@ func sinceStop(p *know.Pass, a model.Action) model.Outcome {
 func chooseData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 	r, others := *rec.Recovery, p.Survivors()
 	wait := func(format string, args ...any) (model.Verdict, bool) {
-		return model.Verdict{Reason: model.Recovering, Detail: fmt.Sprintf(format, args...)}, true
+		return model.Verdict{Reason: model.Recovering}.Sayingf(format, args...), true
 	}
 	if r.LeftTo != "" && !p.IsLost(r.LeftTo) {
-		return wait("%s builds a new cluster with its data, and this node joins that cluster", r.LeftTo)
+		return wait("%s builds a new cluster with its data, and {this node} joins that cluster", r.LeftTo)
 	}
 	unread := func(s know.Survivor) bool { return !s.Recovery.UnderWay() || s.Recovery.End == (model.LogEnd{}) }
 	if names := know.SurvivorNames(others, unread); names != "" {
@@ -199,7 +198,7 @@ func chooseData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 	}
 	if best := newestData(p, r.End, others); best != p.View.Self.Instance {
 		r.LeftTo, rec.Recovery = best, &r
-		return p.Step(model.WriteRecord{Why: "another node continues", Record: rec}, string(best)+" has the newest data"), true
+		return p.Step(model.WriteRecord{Why: "another node continues", Record: rec}, "%s has the newest data", best), true
 	}
 	if r.End == model.WrongLog {
 		return model.Verdict{Reason: model.DataLost, Detail: "only data that differed from that of the majority is left; restore a backup: quorumd restore"}, true
@@ -208,7 +207,7 @@ func chooseData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 		return model.Verdict{Reason: model.DataLost, Detail: "only a learner is left, which can lack most of the data; restore a snapshot: quorumd restore"}, true
 	}
 	if names := know.SurvivorNames(others, func(s know.Survivor) bool { return s.Recovery.LeftTo != p.View.Self.Instance }); names != "" {
-		return wait("this node has the newest data; waiting for the agreement of %s", names)
+		return wait("{this node} has the newest data; waiting for the agreement of %s", names)
 	}
 	return otherSuccessor(p, r.Lost)
 }
@@ -255,11 +254,11 @@ func ClusterReplaced(p *know.Pass) bool {
 // joins the new cluster.
 func dropOldData(p *know.Pass, rec model.Record) model.Verdict {
 	if !p.View.Data.Value.Empty {
-		return p.Step(model.ArchiveData{Why: "replaced-" + rec.Recovery.Lost.String()}, "cluster "+p.List.Cluster.String()+" has replaced the cluster of this node")
+		return p.Step(model.ArchiveData{Why: "replaced-" + rec.Recovery.Lost.String()}, "cluster %s has replaced the cluster of {this node}", p.List.Cluster)
 	}
 	rec.Join(0, 0, model.Volume{})
 	rec.Proposal, rec.Recovery = nil, nil
-	return p.Step(model.WriteRecord{Why: "replaced", Record: rec}, "this node joins cluster "+p.List.Cluster.String())
+	return p.Step(model.WriteRecord{Why: "replaced", Record: rec}, "{this node} joins cluster %s", p.List.Cluster)
 }
 
 // NewDataUnneeded reports whether the old cluster serves again after this node has built the data of
@@ -285,8 +284,8 @@ func NewDataUnneeded(p *know.Pass) bool {
 func dropNewData(p *know.Pass, rec model.Record) model.Verdict {
 	const detail = "the quorum has returned, so no new cluster is needed"
 	if !p.View.Data.Value.Empty {
-		return p.Step(model.ArchiveData{Why: "unused-" + p.View.Data.Value.Cluster.String()}, detail)
+		return p.Step(model.ArchiveData{Why: "unused-" + p.View.Data.Value.Cluster.String()}, "%s", detail)
 	}
 	rec.Recovery = nil
-	return p.Step(model.WriteRecord{Why: "quorum returned", Record: rec}, detail)
+	return p.Step(model.WriteRecord{Why: "quorum returned", Record: rec}, "%s", detail)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -106,16 +107,16 @@ func UnterminatedText(p *know.Pass) string {
 }
 
 // AwaitedText returns text that names the survivors that wait for this node, although its
-// configuration forbids recoveries. It returns "" if there are none.
-func AwaitedText(p *know.Pass) string {
+// configuration forbids recoveries. It returns nothing if there are none.
+func AwaitedText(p *know.Pass) say.Text {
 	if !p.Config.Platform.SharedFence || p.CanRecover() || !knowsNoLeader(p) {
-		return ""
+		return say.Text{}
 	}
 	names := know.SurvivorNames(p.Survivors(), func(s know.Survivor) bool { return s.Recovery != nil })
 	if names == "" {
-		return ""
+		return say.Text{}
 	}
-	return "the recovery waits for this node, because recover.survivors is off here, but not on " + names
+	return say.Detailf("the recovery waits for {this node}, because recover.survivors is off here, but not on %s", names)
 }
 
 // UsableTags returns the facts about the instances' tags that the rules use. They differ from the observed

@@ -18,7 +18,7 @@ func listWarnings(p *know.Pass, w *warn.List) {
 		return
 	}
 	if ver, disagree := advice.ListsDisagree(p); disagree && ver.Detail != "" {
-		w.AddAs(string(ver.Reason), say.Detail(ver.Detail), model.NextStep{})
+		w.AddAs(string(ver.Reason), ver.Text(), model.NextStep{})
 	}
 	if !p.HasList || !p.View.Group.Ever() {
 		return

@@ -2,9 +2,7 @@ package restart
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
@@ -79,29 +77,29 @@ func isLate(p *know.Pass) bool {
 	return p.Reached(since.Add(servesWithin))
 }
 
-// failure returns why the restart under the slot h has failed, or "" if that is not certain.
-func failure(p *know.Pass, h model.Holder) string {
+// failure returns why the restart under the slot h has failed, or nothing if that is not certain.
+func failure(p *know.Pass, h model.Holder) say.Text {
 	c, u := p.View.Change.Value, p.View.Unit.Value
 	switch last := outcome(p, h); {
 	case last.Failures > 0:
-		return last.LastErr
+		return say.Detail(last.LastErr)
 	case p.State.Change.Corrected.After(p.State.Change.RestartedSince):
-		return changedAgain
+		return say.Detail(changedAgain)
 	case startedAgain(p, h) && c.Failure != "":
 		return FailureText(c)
 	case startedAgain(p, h) && keepsFailing(p):
-		return problem.DoesNotStart.With(say.Error(u.Failure), say.Detail(WhyNoFallback(p))).String()
+		return problem.DoesNotStart.With(say.Error(u.Failure), WhyNoFallback(p))
 	case isLate(p) && p.State.Change.ServingSince.IsZero():
-		return strings.TrimSuffix(fmt.Sprintf("after %s, the agent still waits until %s: %s", servesWithin, awaited(p, h), p.View.Links.Err), ": ")
+		return say.Detailf("after %s, the agent still waits until %s: %s", servesWithin, awaited(p, h), p.View.Links.Err).Trimmed()
 	}
-	return ""
+	return say.Text{}
 }
 
 // afterRestart stores the result of the restart under the slot h, and then releases the slot. While the
 // member does not serve, the node keeps the slot without a limit, as after a reboot.
 func afterRestart(p *know.Pass, h model.Holder) model.Verdict {
 	r, open := slotRequest(p)
-	if why := failure(p, h); why != "" && open {
+	if why := failure(p, h); !why.IsEmpty() && open {
 		return end(r, model.RequestFailed, why)
 	}
 	wait := model.Verdict{Reason: model.ApplyingChange, Tasks: []model.Task{model.PollFast{}},
@@ -112,13 +110,13 @@ func afterRestart(p *know.Pass, h model.Holder) model.Verdict {
 	c := p.View.Change
 	switch {
 	case !open:
-		return disrupt.ReleaseBecause(h, model.Verdict{Reason: model.ApplyingChange, Detail: "this node's member serves"})
+		return disrupt.ReleaseBecause(h, model.Verdict{Reason: model.ApplyingChange}.Sayingf("{this node}'s member serves"))
 	case !know.IsFresh(p, model.SourceChange, c, p.Config.FreshWithin):
 		return readingUnit(p)
 	case len(c.Value.Pending) > 0:
-		return end(r, model.RequestFailed, "etcd has restarted, but still runs without "+purpose(p))
+		return end(r, model.RequestFailed, say.Detailf("etcd has restarted, but still runs without %s", purpose(p)))
 	}
-	return end(r, model.RequestRestarted, "")
+	return end(r, model.RequestRestarted, say.Text{})
 }
 
 // isBack reports whether the member has served for long enough. After a failure, it needs no links, because

@@ -1,10 +1,9 @@
 package restart
 
 import (
-	"fmt"
-	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -59,11 +58,11 @@ func Correct(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	}
 	if r, open := slotRequest(p); open && canStoreResult(p) {
-		return end(r, model.RequestFailed, changedAgain), true
+		return end(r, model.RequestFailed, say.Detail(changedAgain)), true
 	}
 	c := p.View.Change
 	switch {
-	case whyNoCorrection(p, p.Config.FreshWithin) != "":
+	case !whyNoCorrection(p, p.Config.FreshWithin).IsEmpty():
 		return model.Verdict{}, false
 	case !know.IsFresh(p, model.SourceChange, c, p.Config.FreshWithin):
 		return readingUnit(p), true
@@ -88,24 +87,24 @@ func canStoreResult(p *know.Pass) bool {
 	return p.View.Lock.Known() && p.View.Outcomes[model.EndRestartRequest{}.Key()].Failures == 0
 }
 
-// whyNoCorrection returns why the agent does not apply a correction now, or "".
-func whyNoCorrection(p *know.Pass, maxAge time.Duration) string {
-	if why := whyNoMember(p); why != "" {
+// whyNoCorrection returns why the agent does not apply a correction now, or nothing.
+func whyNoCorrection(p *know.Pass, maxAge time.Duration) say.Text {
+	if why := whyNoMember(p); !why.IsEmpty() {
 		return why
 	}
-	if why := p.CannotStartAgain(); why != "" {
+	if why := p.CannotStartAgain(); !why.IsEmpty() {
 		return why
 	}
 	if p.State.Change.Corrections >= maxCorrections {
-		return strings.TrimSuffix(fmt.Sprintf("%d such restarts have not helped: %s", maxCorrections, p.View.Outcomes[correction.Key()].LastErr), ": ")
+		return say.Detailf("%d such restarts have not helped: %s", maxCorrections, p.View.Outcomes[correction.Key()].LastErr).Trimmed()
 	}
 	if why, blocked := Obstacle(p); blocked {
-		return why.Detail
+		return why.Text()
 	}
 	if triesOtherVersion(p) {
 		next := p.View.Change.Value.Version
 		if cluster, known := p.ClusterVersion(); !known || model.CheckVersion(next, cluster) != "" {
-			return fmt.Sprintf("etcd %s is not known to fit the cluster's version", next)
+			return say.Detailf("etcd %s is not known to fit the cluster's version", next)
 		}
 	}
 	return WhyKeepRunning(p, maxAge)
@@ -120,7 +119,7 @@ func triesOtherVersion(p *know.Pass) bool {
 
 // CorrectionObstacle returns whether a correction waits, and why, if that has lasted too long for a turn of
 // another member.
-func CorrectionObstacle(p *know.Pass) (waits bool, why string) {
+func CorrectionObstacle(p *know.Pass) (waits bool, why say.Text) {
 	if awaitsCorrection(p, time.Minute) {
 		why = whyNoCorrection(p, p.Config.StaleAfter)
 	}

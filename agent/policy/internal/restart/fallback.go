@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -51,7 +52,7 @@ func whyHangs(p *know.Pass) (cause string) {
 	case stuckFor(p, servesWithin) && p.EtcdRuns():
 		cause = "it did not serve within " + servesWithin.String()
 	}
-	if cause == "" || !p.CountReports().IsVoter || WhyKeepRunning(p, p.Config.FreshWithin) != "" {
+	if cause == "" || !p.CountReports().IsVoter || !WhyKeepRunning(p, p.Config.FreshWithin).IsEmpty() {
 		return ""
 	}
 	return cause
@@ -61,7 +62,7 @@ func whyHangs(p *know.Pass) (cause string) {
 // that is not due.
 func FallBack(p *know.Pass) (model.Verdict, bool) {
 	c := p.View.Change.Value
-	if !c.CanFallBack() || c.Failure != "" || WhyNoFallback(p) != "" {
+	if !c.CanFallBack() || c.Failure != "" || !WhyNoFallback(p).IsEmpty() {
 		return model.Verdict{}, false
 	}
 	if s := p.State.Change; s.FallBacks > 0 && !p.Reached(s.FellBack.Add(fallBackPause(p))) {
@@ -86,33 +87,33 @@ func fallBackPause(p *know.Pass) time.Duration {
 }
 
 // WhyNoFallback returns why the agent does not start etcd without its change. It returns
-// "" if the agent does that, or if there is no such change.
-func WhyNoFallback(p *know.Pass) string {
+// nothing if the agent does that, or if there is no such change.
+func WhyNoFallback(p *know.Pass) say.Text {
 	c, last := p.View.Change.Value, p.View.Outcomes[model.FallBack{}.Key()]
 	switch cluster, known := model.ParseVersion(p.View.ClusterVersion.Value); {
 	case len(c.Unproven) == 0:
-		return ""
+		return say.Text{}
 	case c.NoFallback != "":
-		return c.NoFallback
-	case whyNoMember(p) != "":
+		return say.Detail(c.NoFallback)
+	case !whyNoMember(p).IsEmpty():
 		return whyNoMember(p)
 	case known && c.Served != (model.Version{}) && model.CheckVersion(c.Served, cluster) == model.EtcdTooOld:
-		return "the cluster already runs " + cluster.Line()
+		return say.Detailf("the cluster already runs %s", cluster.Line())
 	case p.State.Change.FallBacks >= maxFallBacks:
-		return strings.TrimSuffix(fmt.Sprintf("%d such attempts have not helped: %s", maxFallBacks, last.LastErr), ": ")
+		return say.Detailf("%d such attempts have not helped: %s", maxFallBacks, last.LastErr).Trimmed()
 	}
-	return ""
+	return say.Text{}
 }
 
-// whyNoMember returns why this node has no member that a fallback or a correction can repair, or "".
-func whyNoMember(p *know.Pass) string {
+// whyNoMember returns why this node has no member that a fallback or a correction can repair, or nothing.
+func whyNoMember(p *know.Pass) say.Text {
 	if rec := p.Record(); !rec.EtcdStarted || p.HasNoData() || rec.Recovery.UnderWay() {
-		return "this node has no member with data"
+		return say.Detailf("{this node} has no member with data")
 	}
 	if _, terminating := p.InstanceTerminating(); terminating {
-		return "this node leaves the cluster"
+		return say.Detailf("{this node} leaves the cluster")
 	}
-	return ""
+	return say.Text{}
 }
 
 // IsSuspected reports whether a change can be why etcd fails. It is not, if etcd also fails without it.
@@ -122,8 +123,8 @@ func IsSuspected(p *know.Pass) bool {
 }
 
 // FailureText describes a change after its fallback.
-func FailureText(c model.Change) string {
-	return fmt.Sprintf("etcd has failed with %s on this node (%s), and was started as before", Brief(c.Pending), c.Failure)
+func FailureText(c model.Change) say.Text {
+	return say.Detailf("etcd has failed with %s on {this node} (%s), and was started as before", Brief(c.Pending), c.Failure)
 }
 
 // Brief names the first differences of a change. A new version also brings several variables.

@@ -53,15 +53,15 @@ func Step(p *know.Pass) model.Verdict {
 	return ver
 }
 
-func refusalText(ver model.Verdict) string { return string(ver.Reason) + ": " + ver.Detail }
+func refusalText(ver model.Verdict) say.Text { return say.Detailf("%s: %s", ver.Reason, ver.Text()) }
 
-// Refusal returns why a request to restart this node's member would fail, however long it waits, or "". It
+// Refusal returns why a request to restart this node's member would fail, however long it waits, or nothing. It
 // uses the observations that the agent already has.
-func Refusal(p *know.Pass) string {
+func Refusal(p *know.Pass) say.Text {
 	if !p.View.Change.Ever() {
-		return ""
+		return say.Text{}
 	}
-	if why := p.CannotStartAgain(); why != "" {
+	if why := p.CannotStartAgain(); !why.IsEmpty() {
 		return why
 	}
 	if c := p.View.Change.Value; c.Failure != "" {
@@ -73,7 +73,7 @@ func Refusal(p *know.Pass) string {
 	if ver, small := disrupt.TooSmall(p); small && p.HasList {
 		return refusalText(ver)
 	}
-	return ""
+	return say.Text{}
 }
 
 // purpose returns what a restart would change.
@@ -92,9 +92,9 @@ func openRequest(p *know.Pass) (model.RestartRequest, bool) {
 }
 
 // end returns the verdict that stores the result of a request.
-func end(r model.RestartRequest, state model.RequestState, err string) model.Verdict {
-	r.State, r.Err = state, err
-	return model.Verdict{Reason: model.ApplyingChange, Detail: cmp.Or(err, string(state)), Action: model.EndRestartRequest{Result: r}}
+func end(r model.RestartRequest, state model.RequestState, err say.Text) model.Verdict {
+	r.State, r.Err = state, err.String()
+	return model.Verdict{Reason: model.ApplyingChange, Action: model.EndRestartRequest{Result: r}}.Saying(err.Or(string(state)))
 }
 
 func hasFailed(r model.RestartRequest) bool { return r.State == model.RequestFailed }
@@ -106,12 +106,12 @@ func notDue(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{Reason: model.Idle}, true
 	}
 	if p.Config.Platform.HasOwner { // an agent with a unit has made the request
-		return end(r, model.RequestFailed, model.OwnerRefusal), true
+		return end(r, model.RequestFailed, say.Detail(model.OwnerRefusal)), true
 	}
 	if ver, unknown := p.TargetUnavailable(); unknown {
 		return ver, true
 	}
-	if why := p.CannotStartAgain(); why != "" {
+	if why := p.CannotStartAgain(); !why.IsEmpty() {
 		return end(r, model.RequestFailed, why), true
 	}
 	c := p.View.Change.Value
@@ -121,13 +121,13 @@ func notDue(p *know.Pass) (model.Verdict, bool) {
 		return readingUnit(p), true
 	}
 	if c.NewConfig {
-		return end(r, model.RequestFailed, warn.Describe(p.Config, problem.CorrectionUnread, say.Detail(FailureText(c)))), true
+		return end(r, model.RequestFailed, warn.Describe(p.Config, problem.CorrectionUnread, FailureText(c))), true
 	}
 	if isUnneeded {
-		return end(r, model.RequestUnneeded, ""), true
+		return end(r, model.RequestUnneeded, say.Text{}), true
 	}
 	if others := othersFirst(p); others != "" {
-		return model.Verdict{Reason: model.AwaitLock, Detail: "this node's member leads, so it restarts after " + others}, true
+		return model.Verdict{Reason: model.AwaitLock}.Sayingf("{this node}'s member leads, so it restarts after %s", others), true
 	}
 	return model.Verdict{}, false
 }

@@ -1,9 +1,9 @@
 package restart
 
 import (
-	"fmt"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -93,24 +93,24 @@ func stuckFor(p *know.Pass, d time.Duration) bool {
 	return !s.StuckSince.IsZero() && s.FewRunSince.IsZero() && p.Reached(s.StuckSince.Add(d))
 }
 
-// Suspicion describes a change with which this node's member does not serve, or returns "".
-func Suspicion(p *know.Pass) string {
+// Suspicion describes a change with which this node's member does not serve, or returns nothing.
+func Suspicion(p *know.Pass) say.Text {
 	c := p.View.Change.Value
 	if !c.Runs || len(c.Suspect) == 0 || !stuckFor(p, suspectAfter) {
-		return ""
+		return say.Text{}
 	}
 	if p.OwnState() == know.Starting && !stuckFor(p, slowStart) {
-		return ""
+		return say.Text{}
 	}
-	return "etcd on this node runs, but has never served with " + Brief(c.Suspect)
+	return say.Detailf("etcd on {this node} runs, but has never served with %s", Brief(c.Suspect))
 }
 
-// LowQuota describes a change that has left this node's database no room, or returns "".
-func LowQuota(p *know.Pass) string {
+// LowQuota describes a change that has left this node's database no room, or returns nothing.
+func LowQuota(p *know.Pass) say.Text {
 	if !lostRoom(p) {
-		return ""
+		return say.Text{}
 	}
 	own := p.View.Health[p.Own].Value
-	return fmt.Sprintf("with %s, etcd on this node has a quota of only %s for its database of %s",
+	return say.Detailf("with %s, etcd on {this node} has a quota of only %s for its database of %s",
 		Brief(p.View.Change.Value.Suspect), model.Megabytes(own.Quota), model.Megabytes(own.DBSize))
 }

@@ -1,39 +1,39 @@
 package restart
 
 import (
-	"fmt"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// WhyKeepRunning returns why a fallback or a correction must not stop this node's etcd, or "" if it can. Neither
+// WhyKeepRunning returns why a fallback or a correction must not stop this node's etcd, or nothing if it can. Neither
 // can depend on the lock, because etcd possibly accepts no writes until then. So the member must be of no use to
 // clients, and the cluster must not need its vote.
-func WhyKeepRunning(p *know.Pass, maxAge time.Duration) string {
+func WhyKeepRunning(p *know.Pass, maxAge time.Duration) say.Text {
 	h, held := p.OwnLock()
 	me, _ := p.List.Find(p.Own)
 	switch own := p.OwnState(); {
 	case held && h.Reason == model.LockForOperator:
-		return "an operator holds the lock of this node"
+		return say.Detailf("an operator holds the lock of {this node}")
 	case own == know.NoReport:
-		return "this node's etcd was not checked recently"
+		return say.Detailf("{this node}'s etcd was not checked recently")
 	case serves(p) && !isFull(p, p.Own):
-		return "this node's member serves"
+		return say.Detailf("{this node}'s member serves")
 	case p.HasList && me.Learner:
-		return ""
+		return say.Text{}
 	case !p.CountReports().IsVoter:
-		return "this node has no known voter"
+		return say.Detailf("{this node} has no known voter")
 	case own == know.Leaderless, own == know.Unresponsive, own == know.Starting: // it is part of no quorum
-		return ""
+		return say.Text{}
 	}
 	if stay, need := stayingVoters(p, maxAge), neededVoters(p); stay < need {
-		return fmt.Sprintf("the cluster needs this member's vote: only %d of the other voters are known to stay, and it needs %d", stay, need)
+		return say.Detailf("the cluster needs this member's vote: only %d of the other voters are known to stay, and it needs %d", stay, need)
 	}
 	why, _ := disrupt.LinksForbidStop(p, p.Own)
-	return why.Detail
+	return why.Text()
 }
 
 // neededVoters returns how many other voters must stay.

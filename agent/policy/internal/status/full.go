@@ -115,7 +115,7 @@ func (a *adviser) compaction() say.Text {
 
 func pendingDefragCause(a *adviser) cause {
 	if step := a.Verdicts[model.ConcernReboot]; step.Reason == model.NoSpaceAlarm {
-		return a.is(problem.FullDefragPending, say.Node(a.full), say.Detail(step.Detail)).down()
+		return a.is(problem.FullDefragPending, say.Node(a.full), step.Text()).down()
 	}
 	return fullCause(a)
 }

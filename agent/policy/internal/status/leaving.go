@@ -18,9 +18,9 @@ func makesFinalBackup(a *adviser) bool {
 
 func finalBackupCause(a *adviser) cause {
 	if hasLeft(a) {
-		return a.whileLeaving(problem.LastCopy, say.Detail(a.Leaving().Detail))
+		return a.whileLeaving(problem.LastCopy, a.Leaving().Text())
 	}
-	return a.whileLeaving(problem.FinalBackup, say.Detail(a.Leaving().Detail))
+	return a.whileLeaving(problem.FinalBackup, a.Leaving().Text())
 }
 
 // whileLeaving returns a cause with the reason of the concern leave.

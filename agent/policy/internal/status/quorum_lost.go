@@ -19,7 +19,7 @@ func isRecovering(a *adviser) bool {
 }
 
 func recoveryCause(a *adviser) cause {
-	return a.is(problem.Recovering, say.Detail(a.Election().Recovery.Text))
+	return a.is(problem.Recovering, a.Election().Recovery.Words)
 }
 
 func recoveryStep(a *adviser) model.NextStep { return a.RecoveryStep() }
@@ -28,7 +28,7 @@ func agentsMayRecover(a *adviser) bool { return a.Config.Recover }
 
 func lostQuorumCause(a *adviser) cause {
 	if ver := a.Election(); ver.Reason == model.QuorumLost { // this detail also names the instances that are not terminated
-		return a.is(problem.AwaitsRecovery, say.Detail(ver.Detail))
+		return a.is(problem.AwaitsRecovery, ver.Text())
 	}
 	return diagnosedCause(a)
 }

@@ -50,7 +50,7 @@ func BeforeJoin(p *know.Pass) (model.Verdict, bool) {
 	case differing.In(model.DataDisputed) != nil:
 		return model.Verdict{Reason: model.DataDiffers, Detail: why}, true
 	case leader == 0 || differing.Of(leader).State.Differs():
-		return model.Verdict{Reason: model.DataDiffers, Detail: why + "; this node joins when another voter leads"}, true
+		return model.Verdict{Reason: model.DataDiffers}.Sayingf("%s; {this node} joins when another voter leads", why), true
 	}
 	return model.Verdict{}, false
 }

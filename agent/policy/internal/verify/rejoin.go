@@ -3,9 +3,9 @@ package verify
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
@@ -17,8 +17,8 @@ func RequestRejoin(p *know.Pass, r model.Request) model.Verdict {
 	switch {
 	case p.Config.Role == model.RoleWorker:
 		return know.Refuse(r, model.RequestRefused, "this node is a worker, and has no member")
-	case p.MemberUnclear != "":
-		return know.Refuse(r, model.MemberUnclear, p.MemberUnclear)
+	case !p.MemberUnclear.IsEmpty():
+		return know.Refuse(r, model.MemberUnclear, p.MemberUnclear.String())
 	case p.Own == 0:
 		return know.Refuse(r, model.NotVoter, "this node has no member, and joins on its own; to see what it waits for, run: quorumd status")
 	case !p.HasList && p.View.Members.Err != "":
@@ -64,7 +64,7 @@ func trackRejoin(p *know.Pass) {
 	// A decision can accept a request while an earlier decision's refusal is on its way to the operator.
 	last, answered := model.Answer(p.View.Last.Action)
 	refused := answered && last.ID == r.ID && !last.OK
-	replaced := r.Member != p.Own && p.MemberUnclear == ""
+	replaced := r.Member != p.Own && p.MemberUnclear.IsEmpty()
 	ended := refused || replaced
 	if ended || isOvertaken(p) || p.Reached(r.At.Add(p.Config.LockWait)) {
 		*r = model.RejoinRequest{}
@@ -336,5 +336,5 @@ func AwaitJoinCheck(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	if hasNoCheck := !f.Ever() && f.Err == ""; hasNoCheck || know.IsFresh(p, model.SourceVersions, f, maxAge) {
 		return model.Verdict{}, false
 	}
-	return model.Verdict{Reason: model.Refreshing, Detail: strings.TrimSuffix("checking whether this node could join: "+f.Err, ": "), Tasks: []model.Task{model.WatchVersions{}}}, true
+	return model.Verdict{Reason: model.Refreshing, Tasks: []model.Task{model.WatchVersions{}}}.Saying(say.Detailf("checking whether {this node} could join: %s", f.Err).Trimmed()), true
 }

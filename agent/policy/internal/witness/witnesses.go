@@ -2,7 +2,6 @@ package witness
 
 import (
 	"cmp"
-	"fmt"
 	"iter"
 	"slices"
 	"time"
@@ -16,7 +15,7 @@ import (
 // Witness is evidence that this node's group already has a cluster, or has had one.
 type Witness struct {
 	Kind witnessKind
-	Text string
+	Text say.Text
 	// Cluster is the cluster's id if that cluster certainly belongs to this group. Otherwise it is 0.
 	Cluster model.ClusterID
 }
@@ -40,7 +39,7 @@ const (
 // complete is false, and wait is the verdict of a node that waits for it.
 func All(p *know.Pass) (found []Witness, wait model.Verdict, complete bool) {
 	if tag := p.View.Group.Value.ClusterTag; tag != "" {
-		found = append(found, Witness{Kind: ByTag, Text: "the group's tag names cluster " + tag})
+		found = append(found, Witness{Kind: ByTag, Text: say.Detailf("the group's tag names cluster %s", tag)})
 	}
 	found = append(found, nodeWitnesses(p)...)
 	r, regionRead := p.Region(p.State.NoTagSince)
@@ -59,7 +58,7 @@ func All(p *know.Pass) (found []Witness, wait model.Verdict, complete bool) {
 		case !known:
 			wait, complete = Await("the instances of the group", p.View.Instances.Err), false
 		case created.Before(launched.Truncate(time.Second)): // a certificate has only whole seconds
-			found = append(found, Witness{Kind: ByCA, Text: "an earlier node created the CA in certificates.ca on " + created.UTC().Format(time.DateTime) + " UTC"})
+			found = append(found, Witness{Kind: ByCA, Text: say.Detailf("an earlier node created the CA in certificates.ca on %s UTC", created.UTC().Format(time.DateTime))})
 		}
 	}
 	// The other nodes have possibly started the cluster that this node proposes.
@@ -84,7 +83,7 @@ func Await(what, err string) model.Verdict {
 func AskOperator(q *problem.Problem, values ...say.Text) model.Verdict {
 	why, cause, step := model.Reason(q.Reason), q.Cause.With(values...), model.Config{}.Advise(q.Step, values...)
 	question := model.Summary{}.Because(why, cause, step)
-	return model.Verdict{Reason: why, Detail: fmt.Sprintf("%s. %s: %s", question.Cause, step.Do, step.Command), Question: &question}
+	return model.Verdict{Reason: why, Question: &question}.Sayingf("%s. %s: %s", cause, step.Words, step.Command)
 }
 
 // AskHere is like AskOperator, for a question that only this node has.
@@ -98,10 +97,10 @@ func AskHere(q *problem.Problem, values ...say.Text) model.Verdict {
 // names no cluster for certain, because it can be a copy. It prevents a proposal, see package join.
 func nodeWitnesses(p *know.Pass) (found []Witness) {
 	if rec := p.Record(); rec.Member != 0 {
-		found = append(found, Witness{ByNode, fmt.Sprintf("this node was member %s of cluster %s", rec.Member, rec.Cluster), rec.Cluster})
+		found = append(found, Witness{ByNode, say.Detailf("{this node} was member %s of cluster %s", rec.Member, rec.Cluster), rec.Cluster})
 	}
 	for id, o := range Nodes(p, func(o model.Peer) bool { return o.HasData && o.Member != 0 }) {
-		found = append(found, Witness{ByNode, fmt.Sprintf("%s has data of cluster %s", id, o.Cluster), o.Cluster})
+		found = append(found, Witness{ByNode, say.Detailf("%s has data of cluster %s", id, o.Cluster), o.Cluster})
 	}
 	return found
 }
@@ -126,7 +125,7 @@ func instanceWitnesses(p *know.Pass, r model.Region) (found []Witness) {
 	for _, id := range r.IDs() {
 		m := r.Members[id]
 		_, listed := g.Find(id)
-		text := fmt.Sprintf("%s (%s) has the tag quorumd:member=%s", id, m.State, m.Cluster)
+		text := say.Detailf("%s (%s) has the tag quorumd:member=%s", id, m.State, m.Cluster)
 		switch wasHere := m.Group != "" && !g.IsOther(m.Group); {
 		case listed && m.State != model.InstanceTerminated, id == p.View.Self.Instance:
 			// The agent of this instance reports whether it has data, see nodeWitnesses. Without data,
@@ -140,7 +139,7 @@ func instanceWitnesses(p *know.Pass, r model.Region) (found []Witness) {
 		case wasHere || m.ClusterName == p.View.Self.ClusterName && m.ClusterName != "":
 			found = append(found, Witness{ByInstance, text, m.Cluster})
 		case m.ClusterName == "":
-			found = append(found, Witness{Kind: ByInstance, Text: text + " and is in no group"})
+			found = append(found, Witness{Kind: ByInstance, Text: say.Detailf("%s and is in no group", text)})
 		}
 	}
 	return found
@@ -151,14 +150,14 @@ func instanceWitnesses(p *know.Pass, r model.Region) (found []Witness) {
 func storeWitnesses(v *model.View, h model.History) (found []Witness) {
 	named := false
 	for _, id := range h.Ends() {
-		w := Witness{Kind: ByStore, Text: "the backup store knows cluster " + id.String()}
+		w := Witness{Kind: ByStore, Text: say.Detailf("the backup store knows cluster %s", id)}
 		if IsOwn(v, h[id]) && !named {
 			w.Cluster, named = id, true
 		}
 		found = append(found, w)
 	}
 	if len(found) == 0 && len(h) > 0 { // the store has partly expired, or is still being copied
-		found = append(found, Witness{Kind: ByStore, Text: "the backup store has files of cluster " + h.IDs()[0].String()})
+		found = append(found, Witness{Kind: ByStore, Text: say.Detailf("the backup store has files of cluster %s", h.IDs()[0])})
 	}
 	return found
 }
@@ -194,9 +193,9 @@ func groupWitnesses(p *know.Pass, r model.Region) (found []Witness) {
 		if name != g.KeyName() {
 			common = name // keep the name that this agent already uses
 		}
-		found = append(found, Witness{Kind: ByGroup, Text: fmt.Sprintf(
-			"group %s holds cluster %s, and this node's group seems to belong to the same cluster. To join that cluster, set the tag quorumd:cluster=%s on both groups, %s and %[1]s",
-			o.Name, o.ClusterTag, common, g.Name)})
+		found = append(found, Witness{Kind: ByGroup, Text: say.Detailf(
+			"group %s holds cluster %s, and {this node}'s group seems to belong to the same cluster. To join that cluster, set the tag quorumd:cluster=%s on both groups, %s and %s",
+			o.Name, o.ClusterTag, common, g.Name, o.Name)})
 	}
 	return found
 }

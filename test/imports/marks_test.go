@@ -1,0 +1,95 @@
+package imports
+
+import (
+	"go/ast"
+	"go/token"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	unmarked = regexp.MustCompile(`[^{][tT]his (node|instance)`)
+	// staysHere matches the functions whose texts answer a command on this node, or explain a warning.
+	staysHere = regexp.MustCompile(`^(Refuse|Accept|explained|onStatic|withOwner)$`)
+)
+
+// localTexts has the beginnings of the places whose texts no other node shows. A place is a file, and after a colon a function.
+var localTexts = []string{
+	// commands, their answers, and the start of the agent
+	"cmd/", "cloud-config/", "agent/config/", "agent/control/", "agent/doctor/", "agent/explain/", "agent/page/", "agent/restore/",
+	"agent/assemble/backups", "agent/assemble/ca.go", "agent/assemble/restart.go", "agent/assemble/worker.go", "agent/etcd/restart.go",
+	"agent/internal/cachange/cachange.go", "agent/internal/etcdunit/doctor.go", "agent/issuer/accepted.go:KeepOldCAs", "agent/record/store.go", "agent/static/self.go",
+	"agent/model/action.go", "agent/policy/internal/reboot/requests.go", "agent/policy/internal/verify/rejoin.go",
+	"agent/policy/internal/recovery/abandon.go:cannotAbandon", "agent/policy/internal/recovery/permission.go:notLostText",
+	// the journal and the metrics
+	"agent/backups.go", "agent/metrics", "agent/tasks.go", "agent/verify.go", "agent/etcd/lease.go", "agent/etcd/queue.go",
+	"agent/policy/internal/defrag/offline.go:Interrupt",
+	// verdicts that the summary does not quote
+	"agent/policy/internal/election/restart.go", "agent/policy/internal/election/unresponsive.go", "agent/policy/internal/leave/",
+	"agent/policy/internal/verify/protect.go:KeepsCopy",
+	// the texts of earlier releases
+	"agent/internal/say/detail.go", "agent/model/deprecated.go",
+}
+
+// callee returns the name of the function or method in a call.
+func callee(n ast.Node) string {
+	if call, ok := n.(*ast.CallExpr); ok {
+		if name, ok := call.Fun.(*ast.SelectorExpr); ok {
+			return name.Sel.Name
+		}
+	}
+	return ""
+}
+
+// unmarkedIn returns the strings of a declaration that speak of this node without a mark, and can leave it.
+func unmarkedIn(decl ast.Decl) (found []*ast.BasicLit) {
+	var local []ast.Expr
+	ast.Inspect(decl, func(n ast.Node) bool {
+		if staysHere.MatchString(callee(n)) {
+			local = append(local, n.(*ast.CallExpr).Args...)
+		}
+		if lit, ok := n.(*ast.BasicLit); ok && unmarked.MatchString(lit.Value) && !slices.Contains(local, ast.Expr(lit)) {
+			found = append(found, lit)
+		}
+		_, isSum := n.(*ast.BinaryExpr)
+		isComposed := isSum || callee(n) == "Sprintf"
+		return !isComposed || !slices.Contains(local, n.(ast.Expr))
+	})
+	return found
+}
+
+// TestOwnNodeIsMarked checks that a text which another node can show does not say "this node" in plain words. The
+// reader would take that for the wrong node. The simulator checks that the marks survive on their way.
+func TestOwnNodeIsMarked(t *testing.T) {
+	fset := token.NewFileSet()
+	for name, f := range productFiles(t, fset) {
+		for _, decl := range f.Decls {
+			place := name
+			if fn, ok := decl.(*ast.FuncDecl); ok {
+				place += ":" + fn.Name.Name
+			}
+			if slices.ContainsFunc(localTexts, func(start string) bool { return strings.HasPrefix(place, start) }) {
+				continue
+			}
+			for _, lit := range unmarkedIn(decl) {
+				t.Errorf(`%s (%s): another node can show %s; use the mark {this node} with say.Detailf or Sayingf, or write "the node" in an error`, fset.Position(lit.Pos()), place, lit.Value)
+			}
+		}
+	}
+}
+
+// TestOnlyEarlierReleasesAreSearched checks that only the reader of a status, and two released functions, look for
+// "this node" in a sentence.
+func TestOnlyEarlierReleasesAreSearched(t *testing.T) {
+	fset := token.NewFileSet()
+	for name, f := range productFiles(t, fset) {
+		ast.Inspect(f, func(n ast.Node) bool {
+			if callee(n) == "FromEarlierRelease" && name != "agent/peer/advice.go" && name != "agent/model/next_step.go" {
+				t.Errorf("%s: this release does not search its own sentences; keep the text as data", fset.Position(n.Pos()))
+			}
+			return true
+		})
+	}
+}
