@@ -160,7 +160,7 @@ func TestNoGroup(t *testing.T) {
 	g, err := r.client.Group(r.ctx)
 	r.ok(err)
 	if _, listed := g.Find(r.self); listed || len(g.Instances) != 1 || g.Name != group {
-		t.Errorf("group after the termination of this instance: got %+v, want group %s with the other instance only", g, group)
+		t.Errorf("group after the termination of the instance: got %+v, want group %s with the other instance only", g, group)
 	}
 	r.ok(r.cloud.DeleteGroup(group, true))
 	if g, err := r.client.Group(r.ctx); !errors.Is(err, lifecycle.ErrNoGroup) {

@@ -51,7 +51,7 @@ func ErrorKind(err error) string {
 	case errors.As(err, &missing):
 		return "missing permission " + missing.Action
 	case errors.Is(err, ErrNoGroup):
-		return "this instance is in no Auto Scaling group"
+		return "the instance is in no Auto Scaling group"
 	case errors.Is(err, ErrNameInUse):
 		return ErrNameInUse.Error()
 	case errors.Is(err, ErrThrottled):

@@ -112,7 +112,7 @@ func (c *Client) describeInstances(ctx context.Context, all []string) (found map
 		}
 		missing := notFound(err)
 		if slices.Contains(missing, string(c.cfg.Instance)) {
-			return nil, fmt.Errorf("EC2 does not know this instance: %w", err)
+			return nil, fmt.Errorf("EC2 does not know the instance: %w", err)
 		}
 		rest := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return slices.Contains(missing, id) })
 		if len(rest) == len(ids) {

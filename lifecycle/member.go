@@ -31,7 +31,7 @@ func (c *Client) tagInstance(ctx context.Context, value string, dryRun bool) err
 	}
 	_, err := call(ctx, c, serviceEC2, "CreateTags", c.ec2.CreateTags, in)
 	if err != nil {
-		return fmt.Errorf("write tag %s of this instance: %w", MemberTag, err)
+		return fmt.Errorf("write tag %s of the instance: %w", MemberTag, err)
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func (c *Client) Tagged(ctx context.Context, cluster model.ClusterID) (map[model
 		err = malformed("response lacks instance %s", c.cfg.Instance)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read tag %s of this instance: %w", MemberTag, err)
+		return nil, fmt.Errorf("read tag %s of the instance: %w", MemberTag, err)
 	}
 	return out, nil
 }

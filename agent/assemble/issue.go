@@ -77,7 +77,7 @@ func (n *node) issuerConfig(ctx context.Context, on platform) (issuer.Config, er
 // must then not create a new CA, because the members would reject the certificates of this new CA.
 func (n *node) noCluster(ctx context.Context, aws *lifecycle.Client) (g model.Group, err error) {
 	if n.hasMember() {
-		return g, errors.New("this node is a member of a cluster that uses the CA; create the parameter again with the CA and its key")
+		return g, errors.New("the node is a member of a cluster that uses the CA; create the parameter again with the CA and its key")
 	}
 	if g, err = aws.Group(ctx); err != nil {
 		return g, err
@@ -136,7 +136,7 @@ func (c issuedCertificates) Certificates() []model.Certificate {
 			all[i].Issues, all[i].OldCA, all[i].StoredCA = true, c.oldCA(), c.storedCA()
 		}
 		if c.inFile && f.UnknownCA {
-			why := ", so it was replaced, or that node has another CA than this node has in " + c.files.CA
+			why := ", so it was replaced, or that node has another CA than the one in " + c.files.CA
 			all[i].Rejected, all[i].Flaw, all[i].OtherCA = f.Rejected+why, f.Flaw+why, true
 		}
 	}

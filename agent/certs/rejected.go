@@ -105,7 +105,7 @@ func (s *Set) NotValidFor(address string) string {
 	if err != nil || pair.Leaf.VerifyHostname(address) == nil {
 		return ""
 	}
-	return fmt.Sprintf("the certificate %s %s, but not for this node's address %s", s.files.Cert, validFor(pair.Leaf), address)
+	return fmt.Sprintf("the certificate %s %s, but not for the node's address %s", s.files.Cert, validFor(pair.Leaf), address)
 }
 
 // validFor describes the first names and addresses of a certificate.

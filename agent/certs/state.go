@@ -63,7 +63,7 @@ func (s *Set) ownProblems(now time.Time) string {
 		}
 		if s.pair != nil {
 			if v := invalidReason(s.pair.Leaf.NotBefore, s.pair.Leaf.NotAfter, now); v != "" {
-				wrong = append(wrong, fmt.Sprintf("this node's certificate %s %s: renew it, no restart is needed", s.files.Cert, v))
+				wrong = append(wrong, fmt.Sprintf("the node's certificate %s %s: renew it, no restart is needed", s.files.Cert, v))
 			}
 		}
 	}

@@ -138,11 +138,11 @@ func (c *Client) planAcquire(v *lockView, want model.Holder, claim model.LockCla
 	case holds && sameLock(h.Holder, want):
 		return step{done: true}, nil
 	case holds && h.Revision != claim.Revision:
-		return step{}, fmt.Errorf("%w: this node's lock is at revision %d, not %d", ErrLockChanged, h.Revision, claim.Revision)
+		return step{}, fmt.Errorf("%w: the node's lock is at revision %d, not %d", ErrLockChanged, h.Revision, claim.Revision)
 	case holds:
 		return c.planChange(v, h, want), nil
 	case claim.Revision != 0:
-		return step{}, fmt.Errorf("%w: this node no longer holds the lock", ErrLockChanged)
+		return step{}, fmt.Errorf("%w: the node no longer holds the lock", ErrLockChanged)
 	case len(v.holders) >= v.slots:
 		return step{}, fmt.Errorf("%w: %s holds the lock", ErrNoFreeSlot, v.holders[0].Instance)
 	}

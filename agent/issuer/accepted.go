@@ -104,13 +104,13 @@ func (a *authority) checkAgainst(current []byte, now time.Time) error {
 	case a.follows(current, now):
 		return nil
 	case a.isReplacement() && !known(a.issuer):
-		return fmt.Errorf("%s has a new CA (%s), but no valid CA of this node has signed it: put its earlier content back (docs/tls.md, If a step fails)",
+		return fmt.Errorf("%s has a new CA (%s), but no valid CA of the node has signed it: put its earlier content back (docs/tls.md, If a step fails)",
 			describe(a.store), a.issuer.Subject)
 	case a.issuer != nil && !known(a.issuer):
-		return fmt.Errorf("%s has the key of a CA that this node does not accept yet (%s). "+
+		return fmt.Errorf("%s has the key of a CA that the node does not accept yet (%s). "+
 			"Keep the key of the old CA in it until all nodes accept both CAs (docs/tls.md, Replace the CA)", describe(a.store), a.issuer.Subject)
 	case !slices.ContainsFunc(a.certs, known):
-		return fmt.Errorf("%s has none of the CAs that this node accepts: add the certificate of the old CA to it", describe(a.store))
+		return fmt.Errorf("%s has none of the CAs that the node accepts: add the certificate of the old CA to it", describe(a.store))
 	}
 	return nil
 }

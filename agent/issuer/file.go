@@ -94,7 +94,7 @@ func (f File) Load(ctx context.Context, now time.Time) (string, error) {
 func (f File) CheckFor(ctx context.Context, caFile string, now time.Time) error {
 	current, err := smallfile.Read(caFile, smallfile.MaxText)
 	if err != nil {
-		return fmt.Errorf("read the CAs that this node accepts: %w", err)
+		return fmt.Errorf("read the CAs that the node accepts: %w", err)
 	}
 	ca, err := load(ctx, f)
 	if err != nil {

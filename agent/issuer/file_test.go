@@ -86,7 +86,7 @@ func TestFileProblems(t *testing.T) {
 		{"\n", "ca.pem with the CA is empty", due},
 		{"text", "ca.pem with the CA is invalid", due},
 		{certificate, "ca.pem with the CA contains no private key", due},
-		{newCAText(t), "ca.pem has the key of a CA that this node does not accept yet", due},
+		{newCAText(t), "ca.pem has the key of a CA that the node does not accept yet", due},
 		{own, "start its NTP client", time.Unix(0, 0)},
 	} {
 		n, file := newFileNode(t)

@@ -94,7 +94,7 @@ func (FindBackup) VoteCost() VoteCost      { return LeavesVotes }
 type DataAlarm struct{}
 
 // AlarmInData is the text of the error [DataAlarm].
-const AlarmInData = "etcd has raised a CORRUPT alarm for the data of this node"
+const AlarmInData = "etcd has raised a CORRUPT alarm for the data of the node"
 
 func (DataAlarm) Error() string { return AlarmInData }
 

@@ -131,7 +131,7 @@ func (c *unconfirmedConn) markRefused(err error) error {
 	if err == nil || c.received.Load() || errors.Is(err, net.ErrClosed) || errors.As(err, &timeout) && timeout.Timeout() {
 		return err
 	}
-	return newInconclusive("the agent closed the connection right after the TLS handshake, so it probably rejects this node's certificate", c.dialer.certs.Explain(err))
+	return newInconclusive("the agent closed the connection right after the TLS handshake, so it probably rejects the node's certificate", c.dialer.certs.Explain(err))
 }
 
 // newInconclusive returns an error that matches [ErrInconclusive]. cause can be nil.

@@ -83,7 +83,7 @@ func (s Store) EtcdAllowed(here MachineID, boot string, data model.Data) error {
 	case changes != "":
 		return fmt.Errorf("the permit is for another machine (%s): etcd must not start on a copy of the disk; for the next step, run: quorumd status", changes)
 	case r.WrongStart != nil:
-		return fmt.Errorf("etcd has started as member %s of cluster %s instead of this node's member: run quorumd explain %s", r.WrongStart.Member, r.WrongStart.Cluster, model.WrongEtcd)
+		return fmt.Errorf("etcd has started as member %s of cluster %s instead of the node's member: run quorumd explain %s", r.WrongStart.Member, r.WrongStart.Cluster, model.WrongEtcd)
 	case data.Unmounted != "":
 		return fmt.Errorf("the data of member %s is behind %s, which is not mounted: mount it; if you have moved the data on purpose, run: quorumd explain %s", r.Member, data.Unmounted, model.AwaitMount)
 	case r.Replaced(data):
@@ -95,7 +95,7 @@ func (s Store) EtcdAllowed(here MachineID, boot string, data model.Data) error {
 	case data.Empty:
 		return nil
 	case data.Member != r.Member || data.Cluster != r.Cluster:
-		return fmt.Errorf("the data belongs to member %s of cluster %s, but this node is member %s of cluster %s",
+		return fmt.Errorf("the data belongs to member %s of cluster %s, but the node is member %s of cluster %s",
 			data.Member, data.Cluster, r.Member, r.Cluster)
 	}
 	return nil

@@ -56,7 +56,7 @@ func TestEtcdAllowed(t *testing.T) {
 		{"after a wrong start", model.Record{Instance: "i-0a", Member: 0xa, Cluster: 0xc, WrongStart: &model.WrongStart{Member: 0xb, Cluster: 0xd}}, here, now, data, "has started as member b of cluster d"},
 		{"another member's data", ran, here, before, model.Data{Member: 0xb, Cluster: 0xc}, "belongs to member b"},
 		{"another cluster's data", ran, here, before, model.Data{Member: 0xa, Cluster: 0xd}, "of cluster d"},
-		{"data without a record", model.Record{}, here, before, data, "this node is member 0"},
+		{"data without a record", model.Record{}, here, before, data, "the node is member 0"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := Store{Dir: t.TempDir()}

@@ -25,7 +25,7 @@ const (
 
 var (
 	errUpload      = errors.New("the store is not mounted")
-	errDataDiffers = errors.New("the data of this node's member differs")
+	errDataDiffers = errors.New("the data of the node's member differs")
 )
 
 // uploadFault returns the fault of a machine. In half of the worlds that restore no backup, every

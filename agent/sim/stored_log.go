@@ -39,7 +39,7 @@ const simulatedLogEvery = 2 * time.Minute
 // storedTerm is the raft term of all entries in the store.
 const storedTerm = 1
 
-var errLogGap = errors.New("the log of this node's member lacks the next entry")
+var errLogGap = errors.New("the log of the node's member lacks the next entry")
 
 // storedLog simulates the log in the backup store.
 type storedLog struct {

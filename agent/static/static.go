@@ -212,7 +212,7 @@ func (p *Platform) refresh(ctx context.Context) {
 	} else if slices.Contains(found, p.self.NodeEntry) {
 		l = found
 	} else {
-		err = fmt.Errorf("the list in DNS (%s) lacks this node, %s", found, p.self)
+		err = fmt.Errorf("the list in DNS (%s) lacks the node, %s", found, p.self)
 	}
 	if err == nil {
 		p.save(l, known)
@@ -226,7 +226,7 @@ func (p *Platform) refresh(ctx context.Context) {
 func (p *Platform) checkSelf(l list, known addressBook) error {
 	now, err := p.cfg.findSelf(l, known)
 	if err == nil && now != p.self {
-		err = fmt.Errorf("the host names of this node (%s) now lead to other addresses than when the agent started; if that is right, run: systemctl restart quorumd", p.self)
+		err = fmt.Errorf("the host names of the node (%s) now lead to other addresses than when the agent started; if that is right, run: systemctl restart quorumd", p.self)
 	}
 	return err
 }

@@ -120,7 +120,7 @@ func TestWrongDNS(t *testing.T) {
 		"has 4 names":                      {entries: three + " d=10.0.0.4"},
 		"c. has no address":                {entries: "a=10.0.0.1 b=10.0.0.2 c"},
 		"are the same node":                {entries: "a=10.0.0.1 b=10.0.0.2 c=10.0.0.2"},
-		"lacks this node":                  {entries: "a=10.0.0.9 b=10.0.0.2 c=10.0.0.3"},
+		" lacks ":                          {entries: "a=10.0.0.9 b=10.0.0.2 c=10.0.0.3"},
 		"correct it in /etc/hosts":         {entries: "a=127.0.1.1 b=10.0.0.2 c=10.0.0.3"},
 		`"$(x)=10.0.0.3" is not valid for`: {entries: "a=10.0.0.1 b=10.0.0.2 $(x)=10.0.0.3"},
 	} {

@@ -257,7 +257,7 @@ func (o *ownMachines) refuseOtherCA(odd *plainMachine) {
 	o.computer.run(o.typed(machinesPage, "--ssh-key") + " --dir second")
 	o.computer.run(o.script("etcd", o.all[0]) + "; " + o.script("etcd", o.all[1]) + "; " + o.script("second", odd))
 	for _, m := range o.all {
-		m.await("quorumd status | grep 'has another CA than this node has in /etc/quorumd/ca.pem'")
+		m.await("quorumd status | grep 'has another CA than the one in /etc/quorumd/ca.pem'")
 		o.show(m)
 		m.refuses(startFresh+" --yes", "a node has another CA")
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 // ErrGap means that a member's log lacks the next entry. Another member can still have it.
-var ErrGap = errors.New("the log of this node's member lacks the next entry")
+var ErrGap = errors.New("the log of the node's member lacks the next entry")
 
 // lateAfter is well above the usual time between two calls of [Follower.Poll].
 const lateAfter = 5 * time.Second

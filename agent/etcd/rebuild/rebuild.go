@@ -214,7 +214,7 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 		return err
 	}
 	if err := from.replay(ctx, databaseIn(part), report); errors.Is(err, ErrUncertain) {
-		return fmt.Errorf("%w. To continue without the last %d log entries, run on this node: %s", err, from.tail.missingEntries(), shell.Command("quorumd restore --no-checksum", from.path))
+		return fmt.Errorf("%w. To continue without the last %d log entries, run on the same node: %s", err, from.tail.missingEntries(), shell.Command("quorumd restore --no-checksum", from.path))
 	} else if err != nil {
 		return err
 	}
@@ -286,7 +286,7 @@ func (j Job) finishDatabase(ctx context.Context, path string, report func(string
 
 // ErrCorrupt means that etcd has raised a CORRUPT alarm for the data of this node.
 var ErrCorrupt = fmt.Errorf("%w, so the data can be wrong. "+
-	"If another instance has the data, terminate this one. If not, restore a backup on this node: quorumd restore FILE", model.DataAlarm{})
+	"If another instance has the data, terminate this one. If not, restore a backup on the same node: quorumd restore FILE", model.DataAlarm{})
 
 // source returns an empty database, the snapshot, or else the data in Dirs. It returns an error if the
 // data is from a newer etcd than the installed one, or than the etcd packages in this program support.
@@ -308,7 +308,7 @@ func (j Job) source(ctx context.Context, w workDir) (s source, err error) {
 	switch {
 	case err != nil:
 	case Newer(c.Version, j.Etcd):
-		err = fmt.Errorf("the data is from etcd %s, but etcd %s is installed: install the newer etcd on this node", c.Version, j.Etcd)
+		err = fmt.Errorf("the data is from etcd %s, but etcd %s is installed: install the newer etcd on the node", c.Version, j.Etcd)
 	default:
 		err = checkSupported(c.Version)
 	}

@@ -264,7 +264,7 @@ func pace(ctx context.Context, began time.Time, sent, rate int64) error {
 }
 
 var (
-	errDefragments = errors.New("the upload has ended, because this node's member is about to be defragmented; the agent retries later")
+	errDefragments = errors.New("the upload has ended, because the node's member is about to be defragmented; the agent retries later")
 	errStartsAgain = errors.New("the upload has ended, because etcd starts again")
 )
 

@@ -116,7 +116,7 @@ func (b *Backups) BeforeStart(ctx context.Context) error {
 	}
 	if err != nil {
 		return fmt.Errorf("start etcd: cannot tell the store that the last backup is no longer final: %w. "+
-			"To start etcd anyway, run: %s. If this node is then lost before its next backup, new nodes restore the old backup without a warning", err, shell.Command("rm", b.FinalFile))
+			"To start etcd anyway, run: %s. If the node is then lost before its next backup, new nodes restore the old backup without a warning", err, shell.Command("rm", b.FinalFile))
 	}
 	return os.Remove(b.FinalFile)
 }

@@ -217,7 +217,7 @@ func (u *logUpload) uploadWrites(ctx context.Context) error {
 		return err
 	}
 	if db.Cluster != u.db.Cluster || db.Member != u.db.Member || db.Version != u.db.Version {
-		return errors.New("this node has another member or another version of etcd now")
+		return errors.New("the node has another member or another version of etcd now")
 	}
 	if err := u.poll(ctx); err != nil {
 		return err
@@ -308,7 +308,7 @@ func (u *logUpload) flush(ctx context.Context) error {
 // checkData returns an error if the member's data differs.
 func (u *logUpload) checkData() error {
 	if !backuprules.UploadsLog(u.findings().Of(u.db.Member).State) {
-		return errors.New("the data of this node's member differs from that of another member, so it uploads no log")
+		return errors.New("the data of the node's member differs from that of another member, so it uploads no log")
 	}
 	return nil
 }

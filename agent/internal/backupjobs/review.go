@@ -58,7 +58,7 @@ func wrongData(list model.MemberList, found model.Findings) WrongDataError {
 }
 
 func (e WrongDataError) Error() string {
-	const cause = "the data of this node's member differs from that of the majority, so it makes no backup; "
+	const cause = "the data of the node's member differs from that of the majority, so it makes no backup; "
 	if len(e.Right) == 0 {
 		return cause + "to find a node with the right data, run: quorumd status"
 	}

@@ -150,7 +150,7 @@ func (k *RoomKeeper) uploadInsteadOfLog(ctx context.Context, cluster model.Clust
 		return err
 	}
 	if next := (backup.Snapshot{Member: db.Member}).Suspected(k.findings(), db.CorruptAlarm); next.Marked() || db.Cluster != cluster {
-		return errors.New("the data of this node's member can be wrong")
+		return errors.New("the data of the node's member can be wrong")
 	}
 	_, err = k.uploadRunning(ctx, backuprules.InsteadOfLog, func(int64, int64) {})
 	return err

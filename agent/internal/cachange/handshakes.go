@@ -48,7 +48,7 @@ func stageOf(h certs.Handshake, change issuer.Change, p port) (control.CAStage, 
 	case !isServerOf(change.CA, h.Chain[0]):
 		return control.CAOldCertificate, nil
 	case h.Refused || !h.Complete:
-		return control.CAUnknown, fmt.Errorf("%s refuses this node's certificate", p.url)
+		return control.CAUnknown, fmt.Errorf("%s refuses the node's certificate", p.url)
 	case len(h.CAs) == 0:
 		return control.CAUnknown, fmt.Errorf("%s does not name the CAs that it accepts", p.url)
 	case len(h.CAs) != len(change.Accepted) || !h.Names(change.CA):

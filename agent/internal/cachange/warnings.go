@@ -79,10 +79,10 @@ func (o *Observer) Warning() string {
 	case !mayAcceptOld(change, last):
 		return ""
 	case change.AcceptsOld:
-		return "this node still accepts the old CA, which expires on " + change.OldExpires(time.Now()).UTC().Format(time.DateTime) + "; " + beforeEnd(last.ca)
+		return "the node still accepts the old CA, which expires on " + change.OldExpires(time.Now()).UTC().Format(time.DateTime) + "; " + beforeEnd(last.ca)
 	}
 	if last.ca.IsOutdated() {
-		return "another member has a newer CA than this node; " + seeStatus
+		return "the node lacks a newer CA that another member has; " + seeStatus
 	}
 	behind := last.ca.Behind(control.CADone)
 	if len(behind) == 0 {

@@ -79,14 +79,14 @@ func (u *Unit) obstaclesOf(ctx context.Context, unit launch.Unit) []string {
 func (u *Unit) urlObstacles(ctx context.Context, own *launch.Etcd) (found []string) {
 	if !u.Self.OwnSettings {
 		if rec, err := u.Store.Load(); err == nil && own.Wrapped && rec.PeerURL(u.Self) != u.Self.PeerURL {
-			return []string{fmt.Sprintf("this node's member has the peer URL %s, but %s starts a script, in which the agent cannot read that URL: set ETCD_NAME and "+
+			return []string{fmt.Sprintf("the node's member has the peer URL %s, but %s starts a script, in which the agent cannot read that URL: set ETCD_NAME and "+
 				"ETCD_INITIAL_ADVERTISE_PEER_URLS in the unit instead of in the script", rec.PeerURL(u.Self), u.Config.Unit)}
 		}
 		return nil
 	}
 	remedy := "correct the host, or the URL in " + own.Option("initial-advertise-peer-urls").Origin
 	if u.listed {
-		remedy += "; behind NAT, give this node's entry in platform.nodes that host, and local=IP"
+		remedy += "; behind NAT, give the node's entry in platform.nodes that host, and local=IP"
 	}
 	for _, raw := range u.Self.PeerURLs() {
 		if _, err := u.addressesHere(ctx, hostOf(raw)); err != nil {
