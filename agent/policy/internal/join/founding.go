@@ -134,12 +134,7 @@ func knownClusters(p *know.Pass) []model.ClusterID {
 
 // unadmitted returns a cluster that a node belongs to, and that the operator has not given up.
 func unadmitted(p *know.Pass, f model.Founding) (model.ClusterID, bool) {
-	for _, c := range knownClusters(p) {
-		if !f.Admits(c) {
-			return c, true
-		}
-	}
-	return 0, false
+	return know.First(knownClusters(p), func(c model.ClusterID) bool { return !f.Admits(c) })
 }
 
 // HasServed reports whether a member of a cluster responds, or another node has its data. A founder's

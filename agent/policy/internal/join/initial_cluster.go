@@ -2,6 +2,7 @@ package join
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -147,12 +148,7 @@ func listChanged(p *know.Pass, own *model.Proposal) bool {
 	if p.View.Group.Value.Desired != len(own.Members) || len(all) != len(own.Members) {
 		return true
 	}
-	for _, i := range all {
-		if !own.Has(i.ID) || i.State.Terminating() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(all, func(i model.GroupInstance) bool { return !own.Has(i.ID) || i.State.Terminating() })
 }
 
 // proposeCluster saves a proposal of the initial cluster. After that, the agent publishes it.

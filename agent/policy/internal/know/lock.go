@@ -8,13 +8,11 @@ import (
 )
 
 // OwnLock returns the slot of the lock that this instance holds.
-func (p *Pass) OwnLock() (model.Holder, bool) {
-	for _, h := range p.View.Lock.Value.Holders {
-		if h.Instance == p.View.Self.Instance {
-			return h, true
-		}
-	}
-	return model.Holder{}, false
+func (p *Pass) OwnLock() (model.Holder, bool) { return p.SlotOf(p.View.Self.Instance) }
+
+// SlotOf returns the slot of the lock that a node holds.
+func (p *Pass) SlotOf(node model.InstanceID) (model.Holder, bool) {
+	return First(p.View.Lock.Value.Holders, func(h model.Holder) bool { return h.Instance == node })
 }
 
 // RebootWithin is how long a machine can take to go down after logind has accepted the reboot.

@@ -3,6 +3,7 @@ package know
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/say"
@@ -94,12 +95,7 @@ func (p *Pass) OwnMember() (model.Member, bool) {
 	if m, ok := p.List.Find(p.Own); ok || !p.MemberUnclear.IsEmpty() {
 		return m, ok
 	}
-	for _, m := range p.List.Members {
-		if p.List.Instance(m) == p.View.Self.Instance {
-			return m, true
-		}
-	}
-	return model.Member{}, false
+	return First(p.List.Members, func(m model.Member) bool { return p.List.Instance(m) == p.View.Self.Instance })
 }
 
 // Serves reports whether a cluster has recently returned its member list, for which it needs a quorum.
@@ -107,12 +103,7 @@ func (p *Pass) Serves(c model.ClusterID) bool { return p.HasList && p.List.Clust
 
 // HasVoter reports whether an instance has a voter in the member list.
 func (p *Pass) HasVoter(id model.InstanceID) bool {
-	for _, m := range p.List.Members {
-		if !m.Learner && p.List.Instance(m) == id {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.List.Members, func(m model.Member) bool { return !m.Learner && p.List.Instance(m) == id })
 }
 
 // NoSpace reports whether a NOSPACE alarm is raised. During the alarm, etcd refuses every write,

@@ -1,6 +1,7 @@
 package know
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/say"
@@ -193,6 +194,14 @@ func Refuse(r model.Request, why model.Reason, text string) model.Verdict {
 // result.
 func Accept(r model.Request, text string) model.Verdict {
 	return model.Verdict{Reason: model.RequestAccepted, Detail: text, Action: model.AnswerRequest{ID: r.ID, OK: true, Answer: text}}
+}
+
+// First returns the first element that matches. It returns false if none does.
+func First[T any](all []T, matches func(T) bool) (first T, found bool) {
+	if i := slices.IndexFunc(all, matches); i >= 0 {
+		return all[i], true
+	}
+	return first, false
 }
 
 // TrackSince returns since when a condition has been true, or zero if it is false now. The

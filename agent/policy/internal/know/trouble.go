@@ -23,6 +23,11 @@ type Trouble struct {
 	Step model.NextStep
 }
 
+// TroubleOf returns the trouble of one kind. It returns false if no voter has it.
+func (p *Pass) TroubleOf(kind *problem.Problem) (Trouble, bool) {
+	return First(p.Troubles, func(t Trouble) bool { return t.Kind == kind })
+}
+
 // Effect is what a [Trouble] does to a member.
 type Effect int
 

@@ -101,12 +101,7 @@ func stillListed(p *know.Pass, node model.InstanceID) model.Verdict {
 
 // openRemoval returns the oldest request to remove a node.
 func openRemoval(p *know.Pass) (model.Request, bool) {
-	for _, r := range p.View.Requests {
-		if r.Kind == model.RemoveNode {
-			return r, true
-		}
-	}
-	return model.Request{}, false
+	return know.First(p.View.Requests, func(r model.Request) bool { return r.Kind == model.RemoveNode })
 }
 
 // IsRequested reports whether an operator waits for the removal of a member, and the list lacks its node.
@@ -132,20 +127,11 @@ func isListed(p *know.Pass, node model.InstanceID) bool {
 
 func isOnList(p *know.Pass, m model.Member) bool { return m.ID == p.Own || isListed(p, nodeOf(p, m)) }
 
-func slotOf(p *know.Pass, node model.InstanceID) (model.Holder, bool) {
-	for _, h := range p.View.Lock.Value.Holders {
-		if h.Instance == node {
-			return h, true
-		}
-	}
-	return model.Holder{}, false
-}
-
 // NeedsNoSlot reports whether a member that does not serve is removed without a slot of this node, because this
 // node cannot get one. Either the member's own node holds the lock, or etcd refuses writes. In both cases, no other
 // node can acquire the lock either.
 func NeedsNoSlot(p *know.Pass, m model.Member) bool {
-	_, holds := slotOf(p, nodeOf(p, m))
+	_, holds := p.SlotOf(nodeOf(p, m))
 	return (holds || p.RefusesWrites()) && (m.Learner || p.IsFailing(m))
 }
 
@@ -224,7 +210,7 @@ func servingBlocker(p *know.Pass, m model.Member) (model.Verdict, bool) {
 // afterRemoval releases the slots of a node without a member and of this node, and then answers. It also continues
 // a command that was interrupted after the removal.
 func afterRemoval(p *know.Pass, r model.Request) model.Verdict {
-	if _, holds := slotOf(p, r.Instance); holds {
+	if _, holds := p.SlotOf(r.Instance); holds {
 		p.State.Removal = model.NodeRemoval{Request: r.ID, Node: r.Instance}
 	}
 	if p.State.Removal.Request != r.ID {
@@ -236,7 +222,7 @@ func afterRemoval(p *know.Pass, r model.Request) model.Verdict {
 	}
 	node := p.State.Removal.Node
 	done := fmt.Sprintf("%s is removed, and the cluster has %d voters", node, len(p.List.Voters()))
-	theirs, holds := slotOf(p, node)
+	theirs, holds := p.SlotOf(node)
 	own, held := ownRemovalSlot(p)
 	switch {
 	case holds && p.RefusesWrites():

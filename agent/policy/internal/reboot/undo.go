@@ -95,12 +95,7 @@ func UndoBeforeRelease(p *know.Pass, ver model.Verdict) (model.Verdict, bool) {
 }
 
 func requestWithID(p *know.Pass, id string) (model.Request, bool) {
-	for _, r := range p.View.Requests {
-		if r.ID == id {
-			return r, true
-		}
-	}
-	return model.Request{}, false
+	return know.First(p.View.Requests, func(r model.Request) bool { return r.ID == id })
 }
 
 // operatorOverrides reports whether r is an operator's release that does not wait for the abort. Either

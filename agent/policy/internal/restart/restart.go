@@ -83,12 +83,8 @@ func purpose(p *know.Pass) string {
 
 // openRequest returns the request for this node's member, if it is open.
 func openRequest(p *know.Pass) (model.RestartRequest, bool) {
-	for _, r := range p.View.Lock.Value.Restarts {
-		if r.Instance == p.View.Self.Instance {
-			return r, r.State == model.RequestOpen
-		}
-	}
-	return model.RestartRequest{}, false
+	r, _ := know.First(p.View.Lock.Value.Restarts, func(r model.RestartRequest) bool { return r.Instance == p.View.Self.Instance })
+	return r, r.State == model.RequestOpen
 }
 
 // end returns the verdict that stores the result of a request.

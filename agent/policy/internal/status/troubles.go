@@ -14,20 +14,14 @@ import (
 
 // signs returns the row for a kind of trouble.
 func signs(kind *problem.Problem) Situation {
-	find := func(a *adviser) *know.Trouble {
-		if i := slices.IndexFunc(a.Troubles, func(t know.Trouble) bool { return t.Kind == kind }); i >= 0 {
-			return new(a.Troubles[i])
-		}
-		return nil
-	}
 	return Situation{kind,
-		func(a *adviser) bool { t := find(a); return t != nil && a.comesFirst(t) },
-		func(a *adviser) cause { return a.troubleCause(find(a)) },
-		func(a *adviser) model.NextStep { return a.troubleStep(find(a)) }}
+		func(a *adviser) bool { t, found := a.TroubleOf(kind); return found && a.comesFirst(t) },
+		func(a *adviser) cause { t, _ := a.TroubleOf(kind); return a.troubleCause(t) },
+		func(a *adviser) model.NextStep { t, _ := a.TroubleOf(kind); return a.troubleStep(t) }}
 }
 
 // comesFirst reports whether a trouble says more than the rows below.
-func (a *adviser) comesFirst(t *know.Trouble) bool {
+func (a *adviser) comesFirst(t know.Trouble) bool {
 	rest := a.withoutTroubles()
 	isDown := slices.ContainsFunc(a.unhealthy, func(v know.MemberReport) bool { return slices.Contains(t.Nodes, v.Instance) })
 	isHarmless := t.Unfit == nil && (t.Effect != know.Stops || !isDown)
@@ -50,12 +44,12 @@ func (a *adviser) comesFirst(t *know.Trouble) bool {
 }
 
 // hidesAgent reports whether the rows below are about a silent agent behind the same firewall.
-func (a *adviser) hidesAgent(t *know.Trouble) bool {
+func (a *adviser) hidesAgent(t know.Trouble) bool {
 	return t.Kind == problem.PeerPortBlocked && a.table[a.withoutTroubles().row].Problem == problem.AgentSilent && slices.Contains(t.Nodes, a.silent)
 }
 
 // hasWorseFault reports whether a node publishes a fault that the trouble does not explain.
-func (a *adviser) hasWorseFault(t *know.Trouble) bool {
+func (a *adviser) hasWorseFault(t know.Trouble) bool {
 	symptoms := []model.Reason{model.StartingEtcd, model.DataDirUnavailable, model.EtcdUnresponsive}
 	return slices.ContainsFunc(a.faults, func(f nodeFault) bool {
 		if t.Effect != know.Stops {
@@ -68,7 +62,7 @@ func (a *adviser) hasWorseFault(t *know.Trouble) bool {
 
 // troubleCause keeps the state of the rows below, except for voters that only seem healthy. It also keeps
 // their text, if that is about more than the nodes in trouble.
-func (a *adviser) troubleCause(t *know.Trouble) cause {
+func (a *adviser) troubleCause(t know.Trouble) cause {
 	c := a.withoutUnfit(t, a.withoutTroubles().cause)
 	isOther := func(v know.MemberReport) bool { return !slices.Contains(t.Nodes, v.Instance) }
 	crashes := slices.ContainsFunc(a.unstable, func(v advice.UnstableVoter) bool { return isOther(v.MemberReport) })
@@ -82,7 +76,7 @@ func (a *adviser) troubleCause(t *know.Trouble) cause {
 
 // withoutUnfit counts the voters as unhealthy that pass a probe only by chance. If a majority has no room on its disks,
 // etcd is down even between two crashes, so that the alert does not end.
-func (a *adviser) withoutUnfit(t *know.Trouble, c cause) cause {
+func (a *adviser) withoutUnfit(t know.Trouble, c cause) cause {
 	if t.Reason == model.WarnLowDiskSpace && c.voters-len(t.Unfit) < model.Quorum(c.voters) && t.Unfit != nil {
 		c.crashing = c.serving
 		return c.down()
@@ -101,7 +95,7 @@ func (a *adviser) withoutUnfit(t *know.Trouble, c cause) cause {
 	return c.withoutCrashing(a.capacity.Desired)
 }
 
-func (a *adviser) troubleStep(t *know.Trouble) model.NextStep {
+func (a *adviser) troubleStep(t know.Trouble) model.NextStep {
 	if t.Step.Kind == model.StepNothing {
 		return a.withoutTroubles().step
 	}

@@ -122,12 +122,7 @@ func (a *adviser) explainUnhealthy(v know.MemberReport) (say.Text, model.NextSte
 
 // disruptionOf returns the slot of the lock with which a voter's node can be down now.
 func disruptionOf(p *know.Pass, v know.MemberReport) (model.Holder, bool) {
-	for _, h := range p.View.Lock.Value.Holders {
-		if h.Instance == v.Instance && h.Phase == model.InProgress {
-			return h, true
-		}
-	}
-	return model.Holder{}, false
+	return know.First(p.View.Lock.Value.Holders, func(h model.Holder) bool { return h.Instance == v.Instance && h.Phase == model.InProgress })
 }
 
 // downWithin returns how long the member of a holder of the lock is usually down.

@@ -1,14 +1,12 @@
 package trouble
 
 import (
-	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // refusedAfter outlasts a client that corrects its request.
@@ -27,14 +25,10 @@ func (s *survey) mistakeWarnings(w *warn.List) {
 		w.Add(problem.KeysDeleted, say.Count(d.Keys), say.Count(d.Of), about(max(d.Ago, time.Second)))
 	}
 	isRefusing := func(n *node) bool { return n.Clients.Refusals.For >= refusedAfter }
-	// If the agent's own user is missing, the refused requests are its own.
-	if n := s.highest(isRefusing, func(n *node) float64 { return float64(n.Clients.Refusals.For) }); n != nil && !s.hasTrouble(problem.UserMissing) {
+	_, userMissing := s.TroubleOf(problem.UserMissing) // the refused requests are then the agent's own
+	if n := s.highest(isRefusing, func(n *node) float64 { return float64(n.Clients.Refusals.For) }); n != nil && !userMissing {
 		r := n.Clients.Refusals
 		w.Add(refusals[r.Kind], say.Node(n.id), about(r.For), say.Count(r.Revisions))
 		w.Last().Step.Node = n.id
 	}
-}
-
-func (s *survey) hasTrouble(kind *problem.Problem) bool {
-	return slices.ContainsFunc(s.Troubles, func(t know.Trouble) bool { return t.Kind == kind })
 }

@@ -53,12 +53,7 @@ func judge(c model.Comparison, known model.Findings, witnesses []model.MemberID)
 
 // majority returns a hash that a majority of all voters has.
 func majority(hashes []model.MemberHash, voters int) (model.MemberHash, bool) {
-	for _, h := range hashes {
-		if voters > 1 && count(hashes, h.Equal) >= model.Quorum(voters) {
-			return h, true
-		}
-	}
-	return model.MemberHash{}, false
+	return know.First(hashes, func(h model.MemberHash) bool { return voters > 1 && count(hashes, h.Equal) >= model.Quorum(voters) })
 }
 
 func count(hashes []model.MemberHash, matches func(model.MemberHash) bool) (n int) {
