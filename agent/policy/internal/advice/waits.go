@@ -36,11 +36,7 @@ func (a *Adviser) overdue(condition string, limit time.Duration) (time.Time, boo
 	}
 	a.spans[condition] = model.Span{Since: s.Since}
 	until := s.Since.Add(limit)
-	if a.Now.Before(until) {
-		a.DecideAgainAt(until)
-		return until, false
-	}
-	return until, true
+	return until, a.Reached(until)
 }
 
 func isOver(s model.Span, now time.Time) bool {

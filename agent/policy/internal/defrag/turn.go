@@ -48,14 +48,8 @@ func trackTurn(p *know.Pass) {
 
 // mayStillDefragment reports whether a request of this agent can keep its member from serving.
 func mayStillDefragment(p *know.Pass) bool {
-	if _, runs := running(p); runs {
-		return true
-	}
-	if until := p.State.Space.LateUntil; p.Now.Before(until) {
-		p.DecideAgainAt(until)
-		return true
-	}
-	return false
+	_, runs := running(p)
+	return runs || !p.Reached(p.State.Space.LateUntil)
 }
 
 // StaysAlone reports whether this node has the only member, and keeps it even if its instance is terminating. It then

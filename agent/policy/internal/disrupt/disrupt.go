@@ -162,12 +162,7 @@ func IsTransient(v model.Verdict) bool {
 // longer than the time limit, it must let another node acquire the lock.
 func KeepDespite(p *know.Pass, ver model.Verdict, limit time.Duration) bool {
 	p.State.BlockedSince = know.TrackSince(p.Waited.BlockedSince, p.Now, true)
-	until := p.State.BlockedSince.Add(limit)
-	if !IsTransient(ver) || !p.Now.Before(until) {
-		return false
-	}
-	p.DecideAgainAt(until)
-	return true
+	return IsTransient(ver) && !p.Reached(p.State.BlockedSince.Add(limit))
 }
 
 const (

@@ -117,8 +117,7 @@ func lacksTag(p *know.Pass, id model.InstanceID) bool {
 		if since.IsZero() {
 			return false
 		}
-		if due := since.Add(TagTimeout); p.Now.Before(due) {
-			p.DecideAgainAt(due)
+		if !p.Reached(since.Add(TagTimeout)) {
 			return false
 		}
 	}

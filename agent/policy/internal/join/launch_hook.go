@@ -28,10 +28,9 @@ func launchHeartbeat(p *know.Pass, why model.Reason) []model.Task {
 	// heartbeats would only keep the instance for days.
 	if since := p.State.ZeroSince; !since.IsZero() && !p.HasList {
 		end := since.Add(p.Config.ZeroWait)
-		if !p.Now.Before(end) {
+		if p.Reached(end) {
 			return nil
 		}
-		p.DecideAgainAt(end)
 	}
 	return []model.Task{model.Heartbeat{Hook: hook.Name, Every: model.HeartbeatInterval(hook)}}
 }

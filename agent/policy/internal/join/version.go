@@ -79,8 +79,7 @@ func removeFailedLearner(p *know.Pass, m model.Member) (model.Verdict, bool) {
 	if p.State.FailingSince.IsZero() || !versionMayFail(p, cluster) {
 		return model.Verdict{}, false
 	}
-	if at := p.State.FailingSince.Add(waits.FailsFor); p.Now.Before(at) {
-		p.DecideAgainAt(at)
+	if !p.Reached(p.State.FailingSince.Add(waits.FailsFor)) {
 		return model.Verdict{}, false
 	}
 	r, detail := failedVersionReason(p)

@@ -26,14 +26,7 @@ func (p *Pass) IsTerminated(id model.InstanceID) bool {
 		return false
 	}
 	since := p.State.NotFoundSince[id]
-	if since.IsZero() {
-		return false
-	}
-	if due := since.Add(p.Config.NotFoundAfter); p.Now.Before(due) {
-		p.DecideAgainAt(due)
-		return false
-	}
-	return true
+	return !since.IsZero() && p.Reached(since.Add(p.Config.NotFoundAfter))
 }
 
 // trackTerminated records every instance that EC2 has reported as terminated. A terminated instance

@@ -166,11 +166,7 @@ func trackTerminating(p *know.Pass) {
 // hook was not open then.
 func HookExpiresSoon(p *know.Pass, id model.InstanceID) bool {
 	half := p.TerminateTimeout() / 2
-	if at := p.State.TerminatingSince[id].Add(half); p.Now.Before(at) {
-		p.DecideAgainAt(at)
-		return false
-	}
-	return p.UnresponsiveFor(id, half)
+	return p.Reached(p.State.TerminatingSince[id].Add(half)) && p.UnresponsiveFor(id, half)
 }
 
 // agentDown reports whether m is a voter on another instance, and the agent on that instance does
@@ -222,8 +218,7 @@ func removeReplaced(p *know.Pass) (model.Verdict, bool) {
 		if !failing || !p.ReplacementWaits() || !know.IsFresh(p, model.SourceGroup, p.View.Group, know.GroupFresh) {
 			continue
 		}
-		if due := since.Add(waits.ReplacedAfter); p.Now.Before(due) {
-			p.DecideAgainAt(due)
+		if !p.Reached(since.Add(waits.ReplacedAfter)) {
 			continue
 		}
 		if !p.MayRemove(m.ID) {

@@ -35,8 +35,7 @@ func updateImage(p *know.Pass) (model.Verdict, bool) {
 	}
 	write := model.WriteImage{OS: r.OS}
 	due := model.LastOf(r.Since.Add(p.Config.ImageAfter), p.View.Outcomes[write.Key()].Succeeded.Add(waits.ImageAgain))
-	if p.Now.Before(due) {
-		p.DecideAgainAt(due)
+	if !p.Reached(due) {
 		return model.Verdict{}, false
 	}
 	for _, v := range model.VotersOf(p.List) {

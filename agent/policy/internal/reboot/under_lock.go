@@ -180,8 +180,7 @@ func rebootUnderWay(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{Reason: model.Rebooting, Detail: "the machine is shutting down"}, true
 	}
 	tried := p.View.Outcomes[model.Reboot{}.Key()]
-	if until := tried.Succeeded.Add(know.RebootWithin); tried.Done() && p.Now.Before(until) {
-		p.DecideAgainAt(until)
+	if until := tried.Succeeded.Add(know.RebootWithin); tried.Done() && !p.Reached(until) {
 		return model.Verdict{Reason: model.Rebooting, Detail: "logind has accepted the reboot", Recheck: until}, true
 	}
 	return model.Verdict{}, false

@@ -66,8 +66,7 @@ func offerData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 	if ended, _ := witness.OwnerEnded(p); p.IsCopy() && !ended {
 		return model.Verdict{}, false
 	}
-	if due := p.View.Started.Add(p.Config.StaleAfter); p.Now.Before(due) { // the agent still looks for members
-		p.DecideAgainAt(due)
+	if !p.Reached(p.View.Started.Add(p.Config.StaleAfter)) { // the agent still looks for members
 		return model.Verdict{}, false
 	}
 	if id := p.View.Data.Value.Cluster; id.String() != p.View.Group.Value.ClusterTag {
