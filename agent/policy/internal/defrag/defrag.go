@@ -140,15 +140,7 @@ func defragNotNeeded(p *know.Pass) (model.Verdict, bool) {
 	if open, next := p.Config.Defrag.Windows.At(p.Now); !open && !requested {
 		return model.Verdict{Reason: model.AwaitWindow, Detail: "the defragmentation waits until " + next.UTC().Format(time.DateTime) + " UTC", Recheck: next}, true
 	}
-	return unhealthy(p, p.Config.StaleAfter)
-}
-
-// unhealthy returns why this node is not healthy. It returns false if it is healthy.
-func unhealthy(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
-	if ok, what := p.NodeHealthy(maxAge); !ok {
-		return model.Verdict{Reason: model.AwaitHealthy, Tasks: []model.Task{model.PollFast{}}}.Saying(what), true
-	}
-	return model.Verdict{}, false
+	return p.AwaitHealthy(p.Config.StaleAfter)
 }
 
 // defragNow defragments the member once while this node holds the lock, and releases the lock when
@@ -183,7 +175,7 @@ func defragNow(p *know.Pass, h model.Holder) model.Verdict {
 	if until := model.LastOf(last.Ended, p.View.Started).Add(waits.LateLimit); !ended && p.Now.Before(until) {
 		return model.Verdict{Reason: model.Defragmenting, Recheck: until}.Saying(ver.Text())
 	}
-	if wait, blocked := unhealthy(p, p.Config.FreshWithin); blocked {
+	if wait, blocked := p.AwaitHealthy(p.Config.FreshWithin); blocked {
 		return wait
 	}
 	// Without this step, the open request would cause the next defragmentation. While the database is
@@ -206,7 +198,7 @@ func lastCheck(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{Reason: model.NoRoomToDefragment, Detail: why}, true
 	}
 	// If an earlier agent process has ended during its defragmentation, etcd must first run again.
-	if ver, blocked := unhealthy(p, p.Config.FreshWithin); blocked {
+	if ver, blocked := p.AwaitHealthy(p.Config.FreshWithin); blocked {
 		return ver, true
 	}
 	if u := p.View.Unit.Value; u.Active == "deactivating" || u.Queued() {

@@ -63,8 +63,8 @@ func joinWorker(p *know.Pass) model.Verdict {
 		return ver
 	}
 	ver.Tasks = append(ver.Tasks, model.Heartbeat{Hook: hook.Name, Every: model.HeartbeatInterval(hook)})
-	if up, what := p.NodeHealthy(p.Config.StaleAfter); !up {
-		return model.Verdict{Reason: model.AwaitHealthy, Tasks: ver.Tasks}.Saying(what)
+	if why, unhealthy := p.AwaitHealthy(p.Config.StaleAfter); unhealthy {
+		return model.Verdict{Reason: why.Reason, Tasks: ver.Tasks}.Saying(why.Text())
 	}
 	if s == model.StatePendingWait && p.View.Group.Known() {
 		ver.Detail, ver.Action = hook.Name, model.CompleteHook{Hook: hook.Name, Result: model.Continue}

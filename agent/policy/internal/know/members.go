@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -29,30 +28,31 @@ func (p *Pass) IsFailing(m model.Member) bool {
 	return IsFresh(p, model.SourceHealth, h, p.Config.StaleAfter) && !p.IsHealthy(m, p.Config.StaleAfter)
 }
 
-// NodeHealthy reports whether this node is healthy, according to facts that are at most maxAge old.
-// If it is not healthy, NodeHealthy also returns why.
-func (p *Pass) NodeHealthy(maxAge time.Duration) (bool, say.Text) {
+// AwaitHealthy returns why this node is not healthy, according to facts that are at most maxAge old.
+// It returns false if the node is healthy.
+func (p *Pass) AwaitHealthy(maxAge time.Duration) (model.Verdict, bool) {
+	ver := model.Verdict{Reason: model.AwaitHealthy, Tasks: []model.Task{model.PollFast{}}}
 	if p.Config.Role != model.RoleWorker {
 		me, ok := p.List.Find(p.Own)
 		switch {
 		case !ok || !IsFresh(p, model.SourceMembers, p.View.Members, maxAge):
-			return false, say.Detailf("{this node}'s member is not in a recent member list")
+			return ver.Sayingf("{this node}'s member is not in a recent member list"), true
 		case me.Learner:
-			return false, say.Detailf("{this node}'s member does not vote yet")
+			return ver.Sayingf("{this node}'s member does not vote yet"), true
 		case !p.IsHealthy(me, maxAge):
-			return false, say.Detailf("{this node}'s member does not serve: %s", p.View.Health[me.ID].Err)
+			return ver.Sayingf("{this node}'s member does not serve: %s", p.View.Health[me.ID].Err), true
 		}
 	}
 	if p.Config.Reboot.CheckUnits {
 		d := p.View.InactiveUnits
 		switch {
 		case !IsFresh(p, model.SourceUnits, d, p.Config.StaleAfter):
-			return false, say.Detailf("the state of {this node}'s units is unknown: %s", d.Err)
+			return ver.Sayingf("the state of {this node}'s units is unknown: %s", d.Err), true
 		case len(d.Value) > 0:
-			return false, say.Detailf("%s is not active", d.Value[0])
+			return ver.Sayingf("%s is not active", d.Value[0]), true
 		}
 	}
-	return true, say.Text{}
+	return model.Verdict{}, false
 }
 
 // CountVoters returns the number of all voters in the list, and the number of healthy voters for

@@ -119,7 +119,7 @@ func waitsForUsers(p *know.Pass) bool {
 // reboot. The healthy time starts only after the post-reboot scripts have run.
 func trackHealthAfterReboot(p *know.Pass, h model.Holder) {
 	n := &p.State
-	healthy, _ := p.NodeHealthy(p.Config.StaleAfter)
+	healthy := wasHealthy(p)
 	n.UnhealthySince = know.TrackSince(n.UnhealthySince, p.Now, !healthy)
 	// Do not restart the pause after each short failure, because the pause can last for hours.
 	lapsed := !healthy && !p.Now.Before(n.UnhealthySince.Add(waits.RelapseAfter))

@@ -284,8 +284,8 @@ func clientReleases(p *know.Pass, r model.Request, h model.Holder) model.Verdict
 // wasHealthy reports whether this node was healthy at the last observations. If so, the agent only
 // needs newer observations before it releases the lock.
 func wasHealthy(p *know.Pass) bool {
-	ok, _ := p.NodeHealthy(p.Config.StaleAfter)
-	return ok
+	_, unhealthy := p.AwaitHealthy(p.Config.StaleAfter)
+	return !unhealthy
 }
 
 // LockRelease releases the slot of any instance for an operator. The request must have the slot's

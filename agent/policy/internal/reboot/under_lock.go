@@ -240,8 +240,8 @@ func finishReboot(p *know.Pass, h model.Holder) model.Verdict {
 // settledRelease releases the lock after a reboot, if recent observations show that this node is
 // healthy. If RequestID is not empty, the agent then also accepts the request with this id.
 func settledRelease(p *know.Pass, h model.Holder, requestID string) model.Verdict {
-	if ok, what := p.NodeHealthy(p.Config.FreshWithin); !ok {
-		return model.Verdict{Reason: model.AwaitHealthy, Tasks: []model.Task{model.PollFast{}}}.Saying(what)
+	if ver, unhealthy := p.AwaitHealthy(p.Config.FreshWithin); unhealthy {
+		return ver
 	}
 	r := h.Release()
 	r.Answers = requestID
@@ -262,8 +262,7 @@ func whyNotRecovered(p *know.Pass, h model.Holder) (model.Verdict, bool) {
 		again = r.Ended.Add(waits.ScriptsAgain)
 	}
 	due := (!ran || !r.Done()) && !p.Now.Before(again)
-	if ok, what := p.NodeHealthy(p.Config.StaleAfter); !ok {
-		ver := model.Verdict{Reason: model.AwaitHealthy, Tasks: []model.Task{model.PollFast{}}}.Saying(what)
+	if ver, unhealthy := p.AwaitHealthy(p.Config.StaleAfter); unhealthy {
 		if due && p.State.ScriptsFor == h.Revision {
 			ver.Tasks = append(ver.Tasks, run) // continue scripts that have started
 		}
