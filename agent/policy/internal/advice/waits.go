@@ -3,6 +3,7 @@ package advice
 import (
 	"cmp"
 	"maps"
+	"strconv"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
@@ -89,6 +90,11 @@ func (a *Adviser) Stalled(s *problem.Step, member string, node model.InstanceID)
 func Etcdctl(p *know.Pass, c model.Command) say.Text {
 	c, _ = p.Etcdctl(c)
 	return c.Value()
+}
+
+// Compaction returns the command that deletes all history of a member.
+func Compaction(p *know.Pass, h model.Health) say.Text {
+	return Etcdctl(p, model.CmdCompact.With(strconv.FormatInt(h.Revision, 10)))
 }
 
 // ShowWaits is the command that shows what an agent waits for.

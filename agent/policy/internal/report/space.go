@@ -1,7 +1,6 @@
 package report
 
 import (
-	"strconv"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
@@ -35,7 +34,7 @@ func quotaWarning(p *know.Pass, w *warn.List) {
 		return
 	}
 	found := problem.NearQuota
-	isMostlyUsed := float64(h.DBInUse) > 0.85*float64(h.DBSize) || float64(h.DBInUse) >= model.NearQuota*float64(h.Quota)
+	isMostlyUsed := float64(h.DBInUse) > mostlyUsed*float64(h.DBSize) || float64(h.DBInUse) >= model.NearQuota*float64(h.Quota)
 	switch {
 	case !isMostlyUsed:
 		found = problem.FreePages
@@ -44,12 +43,13 @@ func quotaWarning(p *know.Pass, w *warn.List) {
 	case g.By == model.FillingHistory:
 		found = problem.FillsWithHistory
 	}
-	w.Add(found, say.Node(p.MemberName(fullest.ID)), say.Count(int(100*share)), say.Size(h.Quota), say.Size(h.DBInUse), timeLeft(g.Left),
-		advice.Etcdctl(p, model.CmdCompact.With(strconv.FormatInt(h.Revision, 10))))
+	w.Add(found, say.Node(p.MemberName(fullest.ID)), say.Count(int(100*share)), say.Size(h.Quota), say.Size(h.DBInUse), timeLeft(g.Left), advice.Compaction(p, h))
 }
 
-// earliestWarning is the share of the quota below which no database has used half of its room.
-const earliestWarning = 0.5
+const (
+	earliestWarning = 0.5  // the share of the quota below which no database has used half of its room
+	mostlyUsed      = 0.85 // the share of the file above which a defragmentation alone gains too little
+)
 
 // timeLeft rounds down to one unit. Nobody can act on more than a month.
 func timeLeft(left time.Duration) say.Text {

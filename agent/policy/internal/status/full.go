@@ -2,7 +2,6 @@ package status
 
 import (
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
@@ -103,14 +102,9 @@ func requestDefrag(a *adviser) model.NextStep {
 // compactFirst returns the step alone if the member's history is compacted, and otherwise the one that begins with that.
 func (a *adviser) compactFirst(alone, withCompaction *problem.Step) model.NextStep {
 	if isNotCompacted(a) {
-		return a.Advise(withCompaction, a.fullest(), a.compaction())
+		return a.Advise(withCompaction, a.fullest(), advice.Compaction(a.Pass, a.fullHealth()))
 	}
 	return a.Advise(alone, a.fullest())
-}
-
-// compaction returns the command that deletes all history of the member.
-func (a *adviser) compaction() say.Text {
-	return advice.Etcdctl(a.Pass, model.CmdCompact.With(strconv.FormatInt(a.fullHealth().Revision, 10)))
 }
 
 func pendingDefragCause(a *adviser) cause {
@@ -168,7 +162,7 @@ func needsDeletions(a *adviser) bool {
 
 func newKeysCause(a *adviser) cause { return a.is(problem.FullOfNewKeys, a.fullest()).down() }
 func deleteAndCompact(a *adviser) model.NextStep {
-	return a.Advise(problem.FullOfNewKeys.Step, a.compaction())
+	return a.Advise(problem.FullOfNewKeys.Step, advice.Compaction(a.Pass, a.fullHealth()))
 }
 
 func (a *adviser) history() *problem.Problem {
@@ -178,8 +172,10 @@ func (a *adviser) history() *problem.Problem {
 	return problem.FullOfHistory
 }
 
-func historyCause(a *adviser) cause            { return a.is(a.history(), a.fullest()).down() }
-func compactHistory(a *adviser) model.NextStep { return a.Advise(a.history().Step, a.compaction()) }
+func historyCause(a *adviser) cause { return a.is(a.history(), a.fullest()).down() }
+func compactHistory(a *adviser) model.NextStep {
+	return a.Advise(a.history().Step, advice.Compaction(a.Pass, a.fullHealth()))
+}
 
 func quotaIsUnknown(a *adviser) bool { return a.fullHealth().Quota == 0 }
 
@@ -200,7 +196,7 @@ func hasNewDeletions(a *adviser) bool { return a.fullHealth().Revision > a.fullH
 
 func deleteKeys(a *adviser) model.NextStep {
 	if hasNewDeletions(a) {
-		return a.Advise(problem.FullAfterDeletions.Step, a.compaction())
+		return a.Advise(problem.FullAfterDeletions.Step, advice.Compaction(a.Pass, a.fullHealth()))
 	}
 	return a.Advise(problem.FullOfLiveData.Step)
 }
