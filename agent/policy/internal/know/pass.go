@@ -39,6 +39,8 @@ type Pass struct {
 	Diagnosis Diagnosis `owner:"election"`
 	// Troubles are the causes that the vital signs of the voters show.
 	Troubles []Trouble `owner:"trouble"`
+	// Growths has how each voter's database grows, or zero if its agent does not report that.
+	Growths map[model.MemberID]model.Growth `owner:"trouble"`
 	// Waited has the waits of the previous decision.
 	Waited Waits
 

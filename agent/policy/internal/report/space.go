@@ -9,7 +9,6 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
-	"github.com/quorumd/quorumd/agent/policy/internal/trouble"
 )
 
 // quotaWarning warns about the database that is nearest to its quota: from 80 % on, and earlier if it fills fast.
@@ -29,7 +28,7 @@ func quotaWarning(p *know.Pass, w *warn.List) {
 	if share < earliestWarning {
 		return
 	}
-	h, g := p.View.Health[fullest.ID].Value, trouble.GrowthOf(p, fullest.ID)
+	h, g := p.View.Health[fullest.ID].Value, p.Growths[fullest.ID]
 	if share < model.NearQuota && !g.Fills {
 		return
 	}

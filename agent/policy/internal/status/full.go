@@ -9,7 +9,6 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
-	"github.com/quorumd/quorumd/agent/policy/internal/trouble"
 )
 
 // This file has what a NOSPACE alarm can wait for.
@@ -148,9 +147,7 @@ func needsCompaction(a *adviser) bool {
 	return isNotCompacted(a) && (state == model.SpaceStillFull || state == model.SpacePending && isInUse(a))
 }
 
-func (a *adviser) filling() model.Filling {
-	return trouble.GrowthOf(a.Pass, a.firstToSolve().Member).By
-}
+func (a *adviser) filling() model.Filling { return a.Growths[a.firstToSolve().Member].By }
 
 // needsDeletions reports whether not even a compaction will help. That is an estimate, so it never keeps an operator
 // who has compacted from the defragmentation that proves it.

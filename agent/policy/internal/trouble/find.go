@@ -56,6 +56,10 @@ func Track(p *know.Pass) {
 		}
 	}
 	p.State.TroubleSince = s.since
+	p.Growths = make(map[model.MemberID]model.Growth, len(s.nodes))
+	for _, n := range s.nodes {
+		p.Growths[n.member.ID] = n.Growth.Value
+	}
 }
 
 // find returns the trouble of one kind. It has no nodes if there is none.
@@ -168,16 +172,6 @@ func nodeOf(p *know.Pass, v know.MemberReport) node {
 		n.Vitals = signs
 	}
 	return n
-}
-
-// GrowthOf returns how a voter's database grows, or zero if its agent does not report that.
-func GrowthOf(p *know.Pass, member model.MemberID) model.Growth {
-	for _, n := range voters(p) {
-		if n.member.ID == member {
-			return n.Growth.Value
-		}
-	}
-	return model.Growth{}
 }
 
 // hasPlannedWork reports whether a voter reboots, defragments, hashes its data or leaves.
