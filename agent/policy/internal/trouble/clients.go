@@ -1,7 +1,6 @@
 package trouble
 
 import (
-	"fmt"
 	"math"
 	"time"
 
@@ -112,9 +111,9 @@ func (s *survey) blame(isSlow func(*node) bool, stands standsOut) finding {
 		}
 		usual := ""
 		if hasRisen(n, k) {
-			usual = aboutLoad(k, n.Clients.Usual.Value[k])
+			usual = aboutAmount(n.Clients.Usual.Value[k], loads[k].isBytes, math.Round)
 		}
-		named = append(named, loads[k].words.With(say.Name(aboutLoad(k, n.Clients.Now.Value[k])), say.Name(usual)))
+		named = append(named, loads[k].words.With(say.Name(aboutAmount(n.Clients.Now.Value[k], loads[k].isBytes, math.Round)), say.Name(usual)))
 		switch {
 		case source != nil:
 		case loads[k].isShared:
@@ -140,16 +139,4 @@ func (s *survey) highest(counts func(*node) bool, value func(*node) float64) (be
 		}
 	}
 	return best
-}
-
-// aboutLoad rounds to one digit, like about.
-func aboutLoad(k model.LoadKind, value float64) string {
-	unit := float64(firstDigit(int64(value)))
-	switch value = math.Round(value/unit) * unit; {
-	case !loads[k].isBytes:
-		return fmt.Sprintf("%.0f", value)
-	case value < 1e6:
-		return fmt.Sprintf("%.0f KB", value/1e3)
-	}
-	return fmt.Sprintf("%.0f MB", value/1e6)
 }

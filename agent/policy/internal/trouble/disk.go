@@ -1,6 +1,7 @@
 package trouble
 
 import (
+	"math"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
@@ -50,7 +51,10 @@ func nearlyFullDisk(_ *survey, n *node) finding {
 	if isLow := n.Disk.BelowReserve || lacksSpace(n); !isLow || isFull(n) {
 		return finding{}
 	}
-	return found(problem.DiskNearlyFull, say.Name(aboutBytes(n.Disk.Space.Value.Free)))
+	if free := float64(n.Disk.Space.Value.Free); free >= 1e3 {
+		return found(problem.DiskNearlyFull, say.Name("about "+aboutAmount(free, true, math.Floor)))
+	}
+	return found(problem.DiskNearlyFull, say.Name("nothing"))
 }
 
 // slowDisk ignores a process that the machine does not let run, because etcd measures the syncs itself.

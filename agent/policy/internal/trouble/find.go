@@ -207,15 +207,16 @@ func about(d time.Duration) say.Text {
 	return say.Duration(d.Round(unit))
 }
 
-// aboutBytes is like about, but rounds down.
-func aboutBytes(bytes int64) string {
-	switch bytes -= bytes % firstDigit(bytes); {
-	case bytes < 1e3:
-		return "nothing"
-	case bytes < 1e6:
-		return fmt.Sprintf("about %d KB", bytes/1e3)
+// aboutAmount rounds to one digit, like about.
+func aboutAmount(value float64, isBytes bool, round func(float64) float64) string {
+	unit := float64(firstDigit(int64(value)))
+	switch value = round(value/unit) * unit; {
+	case !isBytes:
+		return fmt.Sprintf("%.0f", value)
+	case value < 1e6:
+		return fmt.Sprintf("%.0f KB", value/1e3)
 	}
-	return fmt.Sprintf("about %d MB", bytes/1e6)
+	return fmt.Sprintf("%.0f MB", value/1e6)
 }
 
 // firstDigit returns the power of ten of a number's first digit.
