@@ -84,6 +84,16 @@ func TestTroubleFromClients(t *testing.T) {
 			}
 			s.thirdHas(func(v *model.Vitals) { v.Sync = slowSyncs })
 		}, `^the disk of i-3 is slow[^;]*$`, `explain DiskSlow$`},
+		"an accepted slow disk below a load that is always high": {func(s *scene) {
+			s.clientsOf(slow, long, flood, "i-3")
+			s.thirdHas(func(v *model.Vitals) { v.Clients.Usual, v.Sync = v.Clients.Now, slowSyncs })
+			s.cfg.AcceptedWarnings = []string{model.WarnDiskSlow}
+		}, `^etcd on i-3 is slow .*: clients write 2000 keys a second$`, `quorumd top$`},
+		"an accepted slow disk is a known cause": {func(s *scene) {
+			s.clientsOf(slow, long, model.Loads{}, "i-3")
+			s.thirdHas(func(v *model.Vitals) { v.Sync = slowSyncs })
+			s.cfg.AcceptedWarnings = []string{model.WarnDiskSlow}
+		}, fine, nothing},
 		"entries that were received": {func(s *scene) {
 			s.thirdHas(func(v *model.Vitals) {
 				v.Lag = model.Measured(model.Lag{Entries: 900, Received: 890, Time: time.Minute})

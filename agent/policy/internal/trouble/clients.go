@@ -2,11 +2,13 @@ package trouble
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // This file has the slowness that clients cause. A load alone is no trouble, however high it is.
@@ -83,19 +85,26 @@ func overloaded(s *survey, n *node) finding {
 }
 
 // slow is the last resort. A member can also be slow because of another one, so it is silent if any has a known trouble.
+// An accepted one does not hide a high load, because the operator would then hear of neither.
 func slow(s *survey, n *node) finding {
 	isVerySlow := func(n *node) bool {
 		return isSlowForClients(n) && n.Clients.SlowFor >= verySlowAfter && n.Clients.Delay.Value >= verySlow
 	}
 	hasHighLoad := func(n *node) bool { return isSlowForClients(n) && standsOut(isHighLoad).on(n) }
 	switch {
-	case len(s.Troubles) > 0:
+	case slices.ContainsFunc(s.Troubles, func(t know.Trouble) bool { return !s.isAcceptedCause(t.Kind) }):
 	case hasHighLoad(n):
 		return s.blame(hasHighLoad, isHighLoad)
+	case len(s.Troubles) > 0 || n.accepted:
 	case isVerySlow(n) && s.others(nil, hasHighLoad) == 0 && s.others(nil, serves) == len(s.nodes): // a failing voter says more
 		return found(problem.EtcdSlow, about(s.highest(isVerySlow, delayOf).Clients.Delay.Value))
 	}
 	return finding{}
+}
+
+// isAcceptedCause reports whether the operator has accepted the warning of a kind, and it is not that about slowness itself.
+func (s *survey) isAcceptedCause(kind *problem.Problem) bool {
+	return kind.Reason != model.WarnEtcdSlow && slices.Contains(s.Config.AcceptedWarnings, kind.Reason)
 }
 
 func delayOf(n *node) float64 { return float64(n.Clients.Delay.Value) }

@@ -37,7 +37,8 @@ type node struct {
 	hasOwner  bool
 	links     model.Sign[model.Links]
 	// explained reports whether an earlier kind has been found on this node, or its agent knows why it does not serve.
-	explained bool
+	// accepted is set instead for a kind that the operator has accepted.
+	explained, accepted bool
 }
 
 // survey has the voters of one decision.
@@ -69,7 +70,8 @@ func (s *survey) find(k *kind) (t know.Trouble) {
 	for i := range s.nodes {
 		n := &s.nodes[i]
 		isExcused := n.works && k.effect != know.Stops
-		if isExcused || k.isSymptom && n.explained {
+		hasCause := n.explained || n.accepted && k.Problem != problem.EtcdSlow // see slow
+		if isExcused || k.isSymptom && hasCause {
 			continue
 		}
 		f := k.on(s, n)
@@ -79,7 +81,12 @@ func (s *survey) find(k *kind) (t know.Trouble) {
 		// A cause hides its symptoms at once, so that they do not appear while it has not lasted yet.
 		hasLasted := s.lasts(k, n)
 		isCause := k.effect != know.Accompanies && !k.isSymptom
-		if n.explained = n.explained || isCause || hasLasted; !hasLasted {
+		if explains := isCause || hasLasted; s.isAcceptedCause(k.Problem) {
+			n.accepted = n.accepted || explains
+		} else {
+			n.explained = n.explained || explains
+		}
+		if !hasLasted {
 			continue
 		}
 		values := append([]say.Text{say.Node(n.id)}, f.values...)
