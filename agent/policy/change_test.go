@@ -101,7 +101,7 @@ func TestCorrectionNeedsNewAgent(t *testing.T) {
 	_, d := Next(withoutComparisons(), model.State{}, v)
 	const command = "systemctl restart quorumd"
 	end, _ := d.Verdicts[model.ConcernReboot].Action.(model.EndRestartRequest)
-	if end.Result.State != model.RequestFailed || !strings.HasSuffix(end.Result.Err, command) || d.Summary.Command != command {
+	if end.Result.State != model.RequestFailed || !strings.HasSuffix(end.Result.Err, "on i-1: "+command) || d.Summary.Command != command {
 		t.Errorf("got %+v and the command %q, want a refusal and the advice to restart the agent", d.Verdicts[model.ConcernReboot], d.Summary.Command)
 	}
 }
@@ -112,7 +112,7 @@ func TestRefusalBeforeRequest(t *testing.T) {
 		"":                            func(*model.View) {},
 		"reboot.allow_small_clusters": func(v *model.View) { v.Members.Value.Members = v.Members.Value.Members[:2] },
 		"ChangeUnsafe: no program":    func(v *model.View) { v.Change.Value.Unusable = "no program" },
-		"was started as before":       func(v *model.View) { v.Change.Value.Failure = "exit status 1" },
+		"on i-1 (exit status 1), and": func(v *model.View) { v.Change.Value.Failure = "exit status 1" },
 	} {
 		v := steady()
 		v.Change = model.Observed(model.Change{}, v.Now)

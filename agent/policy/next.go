@@ -87,7 +87,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 		d.Tasks = append(d.Tasks, model.UploadLog{})
 	}
 	d.Readiness = join.Readiness(p)
-	d.NoRestart = restart.Refusal(p).String()
+	d.NoRestart = restart.Refusal(p).From(string(v.Self.Instance)).String() // a command on another node shows it
 	d.Interrupt = defrag.Interrupt(p)
 	d.Writes = report.RecordWrites(p, d.Tasks)
 	d.Warnings, d.Recovered = report.Warnings(p, d.Verdicts[model.ConcernJoin].Question), recovery.Recovered(p)

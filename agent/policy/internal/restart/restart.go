@@ -89,7 +89,7 @@ func openRequest(p *know.Pass) (model.RestartRequest, bool) {
 
 // end returns the verdict that stores the result of a request.
 func end(r model.RestartRequest, state model.RequestState, err say.Text) model.Verdict {
-	r.State, r.Err = state, err.String()
+	r.State, r.Err = state, err.From(string(r.Instance)).String() // any node can show it
 	return model.Verdict{Reason: model.ApplyingChange, Action: model.EndRestartRequest{Result: r}}.Saying(err.Or(string(state)))
 }
 
