@@ -2,6 +2,7 @@ package join
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -147,12 +148,7 @@ func listChanged(p *know.Pass, own *model.Proposal) bool {
 	if p.View.Group.Value.Desired != len(own.Members) || len(all) != len(own.Members) {
 		return true
 	}
-	for _, i := range all {
-		if !own.Has(i.ID) || i.State.Terminating() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(all, func(i model.GroupInstance) bool { return !own.Has(i.ID) || i.State.Terminating() })
 }
 
 // proposeCluster saves a proposal of the initial cluster. After that, the agent publishes it.
@@ -226,7 +222,7 @@ func finishBootstrap(p *know.Pass, rec model.Record) model.Verdict {
 		return CommitProposal(p, rec)
 	}
 	if p.View.Group.Value.ClusterTag == "" {
-		return fence.ChangeTag(p, model.WritingTag, model.WriteTag{Cluster: rec.Cluster}, rec.Cluster.String())
+		return fence.ChangeTag(p, model.WritingTag, model.WriteTag{Cluster: rec.Cluster}, "%s", rec.Cluster)
 	}
 	if why, conflict := p.View.Group.Value.TagConflict(); conflict {
 		return model.Verdict{Reason: model.TagConflict, Detail: why}

@@ -63,8 +63,8 @@ func joinWorker(p *know.Pass) model.Verdict {
 		return ver
 	}
 	ver.Tasks = append(ver.Tasks, model.Heartbeat{Hook: hook.Name, Every: model.HeartbeatInterval(hook)})
-	if up, what := p.NodeHealthy(p.Config.StaleAfter); !up {
-		return model.Verdict{Reason: model.AwaitHealthy, Detail: what, Tasks: ver.Tasks}
+	if why, unhealthy := p.AwaitHealthy(p.Config.StaleAfter); unhealthy {
+		return model.Verdict{Reason: why.Reason, Tasks: ver.Tasks}.Saying(why.Text())
 	}
 	if s == model.StatePendingWait && p.View.Group.Known() {
 		ver.Detail, ver.Action = hook.Name, model.CompleteHook{Hook: hook.Name, Result: model.Continue}
@@ -155,8 +155,8 @@ func whyUnclear(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{Reason: model.SystemdUnavailable, Detail: unit.Err}, true
 	case unit.Value.Load == "not-found":
 		return model.Verdict{Reason: model.UnitNotFound}, true
-	case p.MemberUnclear != "":
-		return model.Verdict{Reason: model.MemberUnclear, Detail: p.MemberUnclear}, true
+	case !p.MemberUnclear.IsEmpty():
+		return model.Verdict{Reason: model.MemberUnclear}.Saying(p.MemberUnclear), true
 	}
 	return model.Verdict{}, false
 }

@@ -3,6 +3,7 @@ package know
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -27,30 +28,31 @@ func (p *Pass) IsFailing(m model.Member) bool {
 	return IsFresh(p, model.SourceHealth, h, p.Config.StaleAfter) && !p.IsHealthy(m, p.Config.StaleAfter)
 }
 
-// NodeHealthy reports whether this node is healthy, according to facts that are at most maxAge old.
-// If it is not healthy, NodeHealthy also returns why.
-func (p *Pass) NodeHealthy(maxAge time.Duration) (bool, string) {
+// AwaitHealthy returns why this node is not healthy, according to facts that are at most maxAge old.
+// It returns false if the node is healthy.
+func (p *Pass) AwaitHealthy(maxAge time.Duration) (model.Verdict, bool) {
+	ver := model.Verdict{Reason: model.AwaitHealthy, Tasks: []model.Task{model.PollFast{}}}
 	if p.Config.Role != model.RoleWorker {
 		me, ok := p.List.Find(p.Own)
 		switch {
 		case !ok || !IsFresh(p, model.SourceMembers, p.View.Members, maxAge):
-			return false, "this node's member is not in a recent member list"
+			return ver.Sayingf("{this node}'s member is not in a recent member list"), true
 		case me.Learner:
-			return false, "this node's member does not vote yet"
+			return ver.Sayingf("{this node}'s member does not vote yet"), true
 		case !p.IsHealthy(me, maxAge):
-			return false, "this node's member does not serve: " + p.View.Health[me.ID].Err
+			return ver.Sayingf("{this node}'s member does not serve: %s", p.View.Health[me.ID].Err), true
 		}
 	}
 	if p.Config.Reboot.CheckUnits {
 		d := p.View.InactiveUnits
 		switch {
 		case !IsFresh(p, model.SourceUnits, d, p.Config.StaleAfter):
-			return false, "the state of this node's units is unknown: " + d.Err
+			return ver.Sayingf("the state of {this node}'s units is unknown: %s", d.Err), true
 		case len(d.Value) > 0:
-			return false, d.Value[0] + " is not active"
+			return ver.Sayingf("%s is not active", d.Value[0]), true
 		}
 	}
-	return true, ""
+	return model.Verdict{}, false
 }
 
 // CountVoters returns the number of all voters in the list, and the number of healthy voters for
@@ -90,15 +92,10 @@ func (p *Pass) Remove(m model.Member, of model.InstanceID, why string) model.Rem
 // OwnMember returns this node's member in the member list. If no member id is known on this node,
 // it returns the member that is linked to this instance.
 func (p *Pass) OwnMember() (model.Member, bool) {
-	if m, ok := p.List.Find(p.Own); ok || p.MemberUnclear != "" {
+	if m, ok := p.List.Find(p.Own); ok || !p.MemberUnclear.IsEmpty() {
 		return m, ok
 	}
-	for _, m := range p.List.Members {
-		if p.List.Instance(m) == p.View.Self.Instance {
-			return m, true
-		}
-	}
-	return model.Member{}, false
+	return First(p.List.Members, func(m model.Member) bool { return p.List.Instance(m) == p.View.Self.Instance })
 }
 
 // Serves reports whether a cluster has recently returned its member list, for which it needs a quorum.
@@ -106,12 +103,7 @@ func (p *Pass) Serves(c model.ClusterID) bool { return p.HasList && p.List.Clust
 
 // HasVoter reports whether an instance has a voter in the member list.
 func (p *Pass) HasVoter(id model.InstanceID) bool {
-	for _, m := range p.List.Members {
-		if !m.Learner && p.List.Instance(m) == id {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.List.Members, func(m model.Member) bool { return !m.Learner && p.List.Instance(m) == id })
 }
 
 // NoSpace reports whether a NOSPACE alarm is raised. During the alarm, etcd refuses every write,

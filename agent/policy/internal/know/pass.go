@@ -1,8 +1,10 @@
 package know
 
 import (
+	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -24,7 +26,7 @@ type Pass struct {
 	// one during the pass, see SuspectUnclaimedVoter.
 	ID            model.Identity
 	Own           model.MemberID
-	MemberUnclear string
+	MemberUnclear say.Text
 	Coordinator   bool
 	Recheck       time.Time // when to decide again, in addition to the times in the verdicts
 	// These two fields become Decision.Expires and Decision.TooOld.
@@ -37,6 +39,8 @@ type Pass struct {
 	Diagnosis Diagnosis `owner:"election"`
 	// Troubles are the causes that the vital signs of the voters show.
 	Troubles []Trouble `owner:"trouble"`
+	// Growths has how each voter's database grows, or zero if its agent does not report that.
+	Growths map[model.MemberID]model.Growth `owner:"trouble"`
 	// Waited has the waits of the previous decision.
 	Waited Waits
 
@@ -112,11 +116,12 @@ func (p *Pass) AfterOwnRecord(s model.Source, at time.Time) bool {
 
 // Step returns the verdict for one step of a recovery. It adds the error of the last attempt to the
 // detail.
-func (p *Pass) Step(a model.Action, detail string) model.Verdict {
+func (p *Pass) Step(a model.Action, format string, values ...any) model.Verdict {
+	ver := model.Verdict{Reason: model.Recovering, Action: a}.Sayingf(format, values...)
 	if last := p.View.Outcomes[a.Key()]; last.Failures > 0 {
-		detail += ": " + last.LastErr
+		return ver.Sayingf("%s: %s", ver.Text(), last.LastErr)
 	}
-	return model.Verdict{Reason: model.Recovering, Detail: detail, Action: a}
+	return ver
 }
 
 // Withdraw saves that this node has withdrawn its proposal.
@@ -191,6 +196,14 @@ func Refuse(r model.Request, why model.Reason, text string) model.Verdict {
 // result.
 func Accept(r model.Request, text string) model.Verdict {
 	return model.Verdict{Reason: model.RequestAccepted, Detail: text, Action: model.AnswerRequest{ID: r.ID, OK: true, Answer: text}}
+}
+
+// First returns the first element that matches. It returns false if none does.
+func First[T any](all []T, matches func(T) bool) (first T, found bool) {
+	if i := slices.IndexFunc(all, matches); i >= 0 {
+		return all[i], true
+	}
+	return first, false
 }
 
 // TrackSince returns since when a condition has been true, or zero if it is false now. The

@@ -2,7 +2,6 @@ package status
 
 import (
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
@@ -10,7 +9,6 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
-	"github.com/quorumd/quorumd/agent/policy/internal/trouble"
 )
 
 // This file has what a NOSPACE alarm can wait for.
@@ -103,19 +101,14 @@ func requestDefrag(a *adviser) model.NextStep {
 // compactFirst returns the step alone if the member's history is compacted, and otherwise the one that begins with that.
 func (a *adviser) compactFirst(alone, withCompaction *problem.Step) model.NextStep {
 	if isNotCompacted(a) {
-		return a.Advise(withCompaction, a.fullest(), a.compaction())
+		return a.Advise(withCompaction, a.fullest(), advice.Compaction(a.Pass, a.fullHealth()))
 	}
 	return a.Advise(alone, a.fullest())
 }
 
-// compaction returns the command that deletes all history of the member.
-func (a *adviser) compaction() say.Text {
-	return advice.Etcdctl(a.Pass, model.CmdCompact.With(strconv.FormatInt(a.fullHealth().Revision, 10)))
-}
-
 func pendingDefragCause(a *adviser) cause {
 	if step := a.Verdicts[model.ConcernReboot]; step.Reason == model.NoSpaceAlarm {
-		return a.is(problem.FullDefragPending, say.Node(a.full), say.Detail(step.Detail)).down()
+		return a.is(problem.FullDefragPending, say.Node(a.full), step.Text()).down()
 	}
 	return fullCause(a)
 }
@@ -154,9 +147,7 @@ func needsCompaction(a *adviser) bool {
 	return isNotCompacted(a) && (state == model.SpaceStillFull || state == model.SpacePending && isInUse(a))
 }
 
-func (a *adviser) filling() model.Filling {
-	return trouble.GrowthOf(a.Pass, a.firstToSolve().Member).By
-}
+func (a *adviser) filling() model.Filling { return a.Growths[a.firstToSolve().Member].By }
 
 // needsDeletions reports whether not even a compaction will help. That is an estimate, so it never keeps an operator
 // who has compacted from the defragmentation that proves it.
@@ -168,7 +159,7 @@ func needsDeletions(a *adviser) bool {
 
 func newKeysCause(a *adviser) cause { return a.is(problem.FullOfNewKeys, a.fullest()).down() }
 func deleteAndCompact(a *adviser) model.NextStep {
-	return a.Advise(problem.FullOfNewKeys.Step, a.compaction())
+	return a.Advise(problem.FullOfNewKeys.Step, advice.Compaction(a.Pass, a.fullHealth()))
 }
 
 func (a *adviser) history() *problem.Problem {
@@ -178,8 +169,10 @@ func (a *adviser) history() *problem.Problem {
 	return problem.FullOfHistory
 }
 
-func historyCause(a *adviser) cause            { return a.is(a.history(), a.fullest()).down() }
-func compactHistory(a *adviser) model.NextStep { return a.Advise(a.history().Step, a.compaction()) }
+func historyCause(a *adviser) cause { return a.is(a.history(), a.fullest()).down() }
+func compactHistory(a *adviser) model.NextStep {
+	return a.Advise(a.history().Step, advice.Compaction(a.Pass, a.fullHealth()))
+}
 
 func quotaIsUnknown(a *adviser) bool { return a.fullHealth().Quota == 0 }
 
@@ -200,7 +193,7 @@ func hasNewDeletions(a *adviser) bool { return a.fullHealth().Revision > a.fullH
 
 func deleteKeys(a *adviser) model.NextStep {
 	if hasNewDeletions(a) {
-		return a.Advise(problem.FullAfterDeletions.Step, a.compaction())
+		return a.Advise(problem.FullAfterDeletions.Step, advice.Compaction(a.Pass, a.fullHealth()))
 	}
 	return a.Advise(problem.FullOfLiveData.Step)
 }

@@ -1,13 +1,14 @@
 package trouble
 
 import (
-	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // This file has the slowness that clients cause. A load alone is no trouble, however high it is.
@@ -84,19 +85,26 @@ func overloaded(s *survey, n *node) finding {
 }
 
 // slow is the last resort. A member can also be slow because of another one, so it is silent if any has a known trouble.
+// An accepted one does not hide a high load, because the operator would then hear of neither.
 func slow(s *survey, n *node) finding {
 	isVerySlow := func(n *node) bool {
 		return isSlowForClients(n) && n.Clients.SlowFor >= verySlowAfter && n.Clients.Delay.Value >= verySlow
 	}
 	hasHighLoad := func(n *node) bool { return isSlowForClients(n) && standsOut(isHighLoad).on(n) }
 	switch {
-	case len(s.Troubles) > 0:
+	case slices.ContainsFunc(s.Troubles, func(t know.Trouble) bool { return !s.isAcceptedCause(t.Kind) }):
 	case hasHighLoad(n):
 		return s.blame(hasHighLoad, isHighLoad)
+	case len(s.Troubles) > 0 || n.accepted:
 	case isVerySlow(n) && s.others(nil, hasHighLoad) == 0 && s.others(nil, serves) == len(s.nodes): // a failing voter says more
 		return found(problem.EtcdSlow, about(s.highest(isVerySlow, delayOf).Clients.Delay.Value))
 	}
 	return finding{}
+}
+
+// isAcceptedCause reports whether the operator has accepted the warning of a kind, and it is not that about slowness itself.
+func (s *survey) isAcceptedCause(kind *problem.Problem) bool {
+	return kind.Reason != model.WarnEtcdSlow && slices.Contains(s.Config.AcceptedWarnings, kind.Reason)
 }
 
 func delayOf(n *node) float64 { return float64(n.Clients.Delay.Value) }
@@ -112,9 +120,9 @@ func (s *survey) blame(isSlow func(*node) bool, stands standsOut) finding {
 		}
 		usual := ""
 		if hasRisen(n, k) {
-			usual = aboutLoad(k, n.Clients.Usual.Value[k])
+			usual = aboutAmount(n.Clients.Usual.Value[k], loads[k].isBytes, math.Round)
 		}
-		named = append(named, loads[k].words.With(say.Name(aboutLoad(k, n.Clients.Now.Value[k])), say.Name(usual)))
+		named = append(named, loads[k].words.With(say.Name(aboutAmount(n.Clients.Now.Value[k], loads[k].isBytes, math.Round)), say.Name(usual)))
 		switch {
 		case source != nil:
 		case loads[k].isShared:
@@ -140,16 +148,4 @@ func (s *survey) highest(counts func(*node) bool, value func(*node) float64) (be
 		}
 	}
 	return best
-}
-
-// aboutLoad rounds to one digit, like about.
-func aboutLoad(k model.LoadKind, value float64) string {
-	unit := float64(firstDigit(int64(value)))
-	switch value = math.Round(value/unit) * unit; {
-	case !loads[k].isBytes:
-		return fmt.Sprintf("%.0f", value)
-	case value < 1e6:
-		return fmt.Sprintf("%.0f KB", value/1e3)
-	}
-	return fmt.Sprintf("%.0f MB", value/1e6)
 }

@@ -37,7 +37,8 @@ type node struct {
 	hasOwner  bool
 	links     model.Sign[model.Links]
 	// explained reports whether an earlier kind has been found on this node, or its agent knows why it does not serve.
-	explained bool
+	// accepted is set instead for a kind that the operator has accepted.
+	explained, accepted bool
 }
 
 // survey has the voters of one decision.
@@ -56,6 +57,10 @@ func Track(p *know.Pass) {
 		}
 	}
 	p.State.TroubleSince = s.since
+	p.Growths = make(map[model.MemberID]model.Growth, len(s.nodes))
+	for _, n := range s.nodes {
+		p.Growths[n.member.ID] = n.Growth.Value
+	}
 }
 
 // find returns the trouble of one kind. It has no nodes if there is none.
@@ -65,7 +70,8 @@ func (s *survey) find(k *kind) (t know.Trouble) {
 	for i := range s.nodes {
 		n := &s.nodes[i]
 		isExcused := n.works && k.effect != know.Stops
-		if isExcused || k.isSymptom && n.explained {
+		hasCause := n.explained || n.accepted && k.Problem != problem.EtcdSlow // see slow
+		if isExcused || k.isSymptom && hasCause {
 			continue
 		}
 		f := k.on(s, n)
@@ -75,7 +81,12 @@ func (s *survey) find(k *kind) (t know.Trouble) {
 		// A cause hides its symptoms at once, so that they do not appear while it has not lasted yet.
 		hasLasted := s.lasts(k, n)
 		isCause := k.effect != know.Accompanies && !k.isSymptom
-		if n.explained = n.explained || isCause || hasLasted; !hasLasted {
+		if explains := isCause || hasLasted; s.isAcceptedCause(k.Problem) {
+			n.accepted = n.accepted || explains
+		} else {
+			n.explained = n.explained || explains
+		}
+		if !hasLasted {
 			continue
 		}
 		values := append([]say.Text{say.Node(n.id)}, f.values...)
@@ -170,16 +181,6 @@ func nodeOf(p *know.Pass, v know.MemberReport) node {
 	return n
 }
 
-// GrowthOf returns how a voter's database grows, or zero if its agent does not report that.
-func GrowthOf(p *know.Pass, member model.MemberID) model.Growth {
-	for _, n := range voters(p) {
-		if n.member.ID == member {
-			return n.Growth.Value
-		}
-	}
-	return model.Growth{}
-}
-
 // hasPlannedWork reports whether a voter reboots, defragments, hashes its data or leaves.
 func hasPlannedWork(p *know.Pass, v know.MemberReport) bool {
 	holds := slices.ContainsFunc(p.View.Lock.Value.Holders, func(h model.Holder) bool {
@@ -213,15 +214,16 @@ func about(d time.Duration) say.Text {
 	return say.Duration(d.Round(unit))
 }
 
-// aboutBytes is like about, but rounds down.
-func aboutBytes(bytes int64) string {
-	switch bytes -= bytes % firstDigit(bytes); {
-	case bytes < 1e3:
-		return "nothing"
-	case bytes < 1e6:
-		return fmt.Sprintf("about %d KB", bytes/1e3)
+// aboutAmount rounds to one digit, like about.
+func aboutAmount(value float64, isBytes bool, round func(float64) float64) string {
+	unit := float64(firstDigit(int64(value)))
+	switch value = round(value/unit) * unit; {
+	case !isBytes:
+		return fmt.Sprintf("%.0f", value)
+	case value < 1e6:
+		return fmt.Sprintf("%.0f KB", value/1e3)
 	}
-	return fmt.Sprintf("about %d MB", bytes/1e6)
+	return fmt.Sprintf("%.0f MB", value/1e6)
 }
 
 // firstDigit returns the power of ten of a number's first digit.
