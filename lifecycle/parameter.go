@@ -91,6 +91,9 @@ func (p *Parameter) Changed(ctx context.Context) (bool, error) {
 	return got.Version != p.read.Load(), nil
 }
 
+// Version returns the name of the parameter, with the version that Read has last returned.
+func (p *Parameter) Version() string { return fmt.Sprintf("%s:%d", p.name, p.read.Load()) }
+
 // Overwrite replaces the secret that Read has returned, and names the version that keeps it. Only an
 // operator has the permission. SSM has no conditional write, so Overwrite notices another writer only afterwards.
 func (p *Parameter) Overwrite(ctx context.Context, value string) (archive string, err error) {

@@ -63,6 +63,9 @@ func TestOverwriteParameter(t *testing.T) {
 		t.Errorf("Overwrite: got %q, error %v, and the KMS key %q", archive, err, r.cloud.ParameterKey("/etcd/ca"))
 	}
 	changed(true)
+	if got := agent.Version(); got != "/etcd/ca:1" {
+		t.Errorf("Version before the next Read: got %q, want /etcd/ca:1", got)
+	}
 	if _, err := second.Overwrite(r.ctx, "other"); err == nil || !strings.Contains(err.Error(), "twice at the same time") {
 		t.Errorf("Overwrite after another writer: got error %v", err)
 	}

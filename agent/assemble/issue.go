@@ -20,6 +20,9 @@ import (
 	"github.com/quorumd/quorumd/lifecycle"
 )
 
+// Without these methods, each agent would ask AWS, or none.
+var _ issuer.Shared = (*lifecycle.Parameter)(nil)
+
 // issuer returns the issuer of this node's certificates, or nil if the agents issue no
 // certificates. A node that is not a member yet waits here for its first certificates, because it
 // cannot connect to other nodes without them.
@@ -64,7 +67,7 @@ func (n *node) issuerConfig(ctx context.Context, on platform) (issuer.Config, er
 	}
 	ca, server, peer := c.Files()
 	cfg := issuer.Config{CAFile: ca, ServerFile: server, PeerFile: peer, GatewayFile: c.GatewayFile(), Life: c.Lifetime,
-		Address: on.id.PrivateIP.AsSlice(), Names: names, Group: group, Member: n.hasMember, Log: n.log}
+		Address: on.id.PrivateIP.AsSlice(), Names: names, Group: group, Member: n.hasMember, View: n.view(model.Self{}), Log: n.log}
 	if aws := on.aws; aws != nil {
 		cfg.Store, cfg.ClockOffset = aws.Parameter(c.CA, c.KMSKey), aws.ClockOffset
 	} else {

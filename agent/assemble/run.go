@@ -301,6 +301,9 @@ func (n *node) statusBy(convert func(model.View, model.Decision, peer.Identity) 
 	}
 	s := convert(p.View, p.Decision, peer.Identity{Sequence: p.Seq, Quorumd: n.build.Version, Platform: n.cfg.Platform.Kind,
 		AgentURL: n.cfg.AgentURL})
+	if o := n.ca.Load(); o != nil {
+		s.SetCAAnswer(o.Issuer.StoreAnswer())
+	}
 	return &s
 }
 

@@ -27,13 +27,20 @@ func (i *Issuer) storeHasNextStage(ctx context.Context) bool {
 	if !watched {
 		return false
 	}
-	if changed, err := store.Changed(ctx); err != nil || !changed {
+	began := time.Now()
+	changed, err := store.Changed(ctx)
+	if err != nil {
+		return false
+	}
+	if !changed {
+		i.noteAnswer(began)
 		return false
 	}
 	next, err := load(ctx, i.cfg.Store)
 	if err != nil {
 		return false
 	}
+	i.noteAnswer(began)
 	same := bytes.Equal(next.acceptedCAs, i.stored.acceptedCAs) && len(next.old) == len(i.stored.old)
 	return !same && (next.isReplacement() || len(i.stored.old) > 0)
 }

@@ -27,6 +27,9 @@
 // one's key. Each new certificate carries the link, so every etcd and client that trusts only the old CA
 // accepts it. Nodes can therefore switch in any order, without a restart.
 //
+// One agent asks SSM once a minute for the version of the parameter, and publishes the answer. Each other one
+// asks when that answer is different, old or missing. The CA itself always comes from the store.
+//
 // A node keeps the old CA in its CA file until [Issuer.EndOldCA]. That file is the only saved state: a
 // file that has the new CA, but not the old one, never gets the old one back. Package cachange decides
 // when a node ends it. [ForgetOld] then takes it out of the store. The links stay, so a client that

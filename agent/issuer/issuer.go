@@ -23,7 +23,7 @@ import (
 	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
-// Config configures an [Issuer]. GatewayFile, Group, Hosts, Names and Log are optional. With a [File],
+// Config configures an [Issuer]. GatewayFile, Group, Hosts, Names, View and Log are optional. With a [File],
 // NoCluster and ClockOffset are optional, too.
 type Config struct {
 	// CAFile contains the CAs that this node accepts. ServerFile and PeerFile each contain a
@@ -53,7 +53,9 @@ type Config struct {
 	// ClockOffset returns how far this machine's clock was ahead of AWS's clock at the last
 	// response from AWS.
 	ClockOffset func() time.Duration
-	Log         *slog.Logger
+	// View returns the agent's observations, which have the other agents' answers from a [Shared] store.
+	View func() model.View
+	Log  *slog.Logger
 }
 
 // Store keeps the CA and its key, in an SSM parameter or in a [File].
@@ -76,6 +78,7 @@ type Issuer struct {
 	stored authority
 
 	change   atomic.Pointer[Change]
+	answer   atomic.Pointer[answer]
 	failures int                    // number of failed renewals in a row
 	problem  atomic.Pointer[string] // why the last renewals have failed, or nil
 	checked  chan struct{}
@@ -104,18 +107,16 @@ const (
 
 // Run renews the certificates until ctx ends. The other methods can be called while it runs.
 func (i *Issuer) Run(ctx context.Context) error {
-	tick := time.NewTicker(min(checkEvery, i.cfg.Life/12))
+	tick := time.NewTicker(i.interval())
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		i.recordResult(i.Renew(ctx, time.Now()))
+		now, relies := time.Now(), i.anotherAsks()
+		i.recordResult(i.renew(ctx, now, i.dueFiles(now), !relies))
 		select {
 		case i.checked <- struct{}{}:
 		default: // the receiver has not seen the last one yet
 		}
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-		}
+		i.awaitCheck(ctx, tick, relies)
 	}
 	return nil
 }
@@ -179,23 +180,26 @@ func (i *Issuer) targets() []target {
 // reads the CA from the store only if a file must be written, once after the agent has started, and after
 // a change by [Replace] or [ForgetOld].
 func (i *Issuer) Renew(ctx context.Context, now time.Time) error {
-	return i.renew(ctx, now, i.dueFiles(now))
+	return i.renew(ctx, now, i.dueFiles(now), true)
 }
 
-// renew is like Renew. due has the files to replace, with the reason for each file.
-func (i *Issuer) renew(ctx context.Context, now time.Time, due map[string]string) error {
+// renew is like Renew. due has the files to replace, with the reason for each file. Without ask, it does
+// not ask whether the store has changed.
+func (i *Issuer) renew(ctx context.Context, now time.Time, due map[string]string, ask bool) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	current, _ := smallfile.Read(i.cfg.CAFile, smallfile.MaxText) // ignore the error, because a file that cannot be read is written again
 	upToDate := len(due) == 0 && len(i.acceptedCAs) > 0 && bytes.Equal(current, i.acceptedCAs)
-	if upToDate && !i.storeHasNextStage(ctx) {
+	if upToDate && (!ask || !i.storeHasNextStage(ctx)) {
 		return nil
 	}
 	i.acceptedCAs = nil
+	began := time.Now()
 	ca, err := i.authority(ctx, now)
 	if err != nil {
 		return err
 	}
+	i.noteAnswer(began)
 	if offset := i.cfg.ClockOffset(); offset.Abs() > maxOffset {
 		return fmt.Errorf("this machine's clock differs from that of AWS by %s: start its NTP client", offset.Abs().Round(time.Second))
 	}

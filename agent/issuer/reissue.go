@@ -14,7 +14,7 @@ func (i *Issuer) Reissue(ctx context.Context, now time.Time) (expires time.Time,
 	for _, t := range i.targets() {
 		due[t.file] = "an operator has requested it"
 	}
-	if err := i.renew(ctx, now, due); err != nil {
+	if err := i.renew(ctx, now, due, true); err != nil {
 		return time.Time{}, err
 	}
 	c, err := target{file: i.cfg.ServerFile}.read()

@@ -317,6 +317,15 @@ type Peer struct {
 	Log LogReport
 	// NoBackupRoom is View.NoBackupRoom of that agent.
 	NoBackupRoom string
+	// CAAnswer is zero if that agent has none, or is of an earlier release. No rule uses it.
+	CAAnswer CAAnswer
+}
+
+// CAAnswer is the version of the CA's parameter, as an agent has last read it from AWS.
+type CAAnswer struct {
+	Version string
+	// Age is the age of that read when the agent reported it.
+	Age time.Duration
 }
 
 // InFlight is the action that runs now.

@@ -33,6 +33,7 @@ func (s Status) Peer() model.Peer {
 	p.Space = s.Space.report()
 	p.Verify, p.Origin = s.verify(), s.origin()
 	p.Opinion, p.Fault = s.opinion(), s.fault()
+	p.CAAnswer = s.CAAnswer.policy()
 	r := s.Record
 	if r.Instance != s.Instance {
 		return p

@@ -61,6 +61,8 @@ type Status struct {
 	Backups *Backups `json:"backups,omitempty"`
 	// Verify is missing until the agent knows of a comparison, and in the status of earlier releases.
 	Verify *Verify `json:"verify,omitempty"`
+	// CAAnswer is missing unless the CA is in an SSM parameter, and in the status of earlier releases.
+	CAAnswer *CAAnswer `json:"ca_answer,omitempty"`
 	// Agents are the other agents, as observed by this agent.
 	Agents []Agent `json:"agents"`
 }

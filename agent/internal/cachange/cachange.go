@@ -197,7 +197,7 @@ func whyNotEnd(ca control.CA, moved, revoke []string) string {
 		for _, m := range ca.Behind(control.CAAcceptsOld) {
 			lines = append(lines, m.String())
 		}
-		return strings.Join(append(lines, "Check that each of them runs. Outside AWS, give it the new file, for example with the script of quorumd init. An agent of this release needs up to a minute to notice it."), "\n")
+		return strings.Join(append(lines, "Check that each of them runs. Outside AWS, give it the new file, for example with the script of quorumd init. An agent of this release needs about a minute to notice it."), "\n")
 	}
 	left := slices.DeleteFunc(slices.Clone(ca.Applications), func(name string) bool { return slices.Contains(revoke, name) })
 	if len(left) == 0 {
