@@ -36,7 +36,8 @@ func (s Snapshot) Point() model.LogPoint {
 type LogCheck struct {
 	store *Store
 	r     LogRange
-	// after is just before the files of the base that the last check has found, or empty.
+	// after is the last file before those of the base that the last check has found, or empty. It is the name of a real
+	// file, because some servers otherwise skip the first file of a list.
 	after string
 	// described has the descriptions that the last check has needed.
 	described map[string]reviewedFile
@@ -57,8 +58,6 @@ func (c *LogCheck) Newest(ctx context.Context, end model.LogPoint) (stock backup
 	if base.Name == "" {
 		return stock, err
 	}
-	// The names of snapshots with the same revision have no order.
-	c.after = fmt.Sprintf("%s%s/%020d", regularDir, c.r.Cluster, base.Revision)
 	r := c.r
 	r.End.Last, stock.HasBase = end, true
 	stock.Newest, err = c.store.Holes(ctx, r, base.Point())
@@ -93,10 +92,22 @@ func (c *LogCheck) newestBase(ctx context.Context) (_ Snapshot, unread error) {
 			f.snapshot = f.snapshot.confirmed()
 		}
 		if c.described[name] = f; c.r.ForRules().IsBase(f.snapshot.ForRules()) {
+			c.passOver(found, f.snapshot)
 			return f.snapshot, nil
 		}
 	}
 	return Snapshot{}, unread
+}
+
+// passOver lets the next list begin after the files that come before a base. found is sorted.
+func (c *LogCheck) passOver(found []file, base Snapshot) {
+	// The names of snapshots with the same revision have no order.
+	first := fmt.Sprintf("%s%s/%020d", regularDir, c.r.Cluster, base.Revision)
+	for _, f := range found {
+		if f.name < first {
+			c.after = f.name
+		}
+	}
 }
 
 // Older returns the holes among the next thousand segments. After the end of the range, it begins again with the
