@@ -42,6 +42,8 @@ type Backups struct {
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
 	recorded        atomic.Uint64             // the id of the cluster that RecordOwnCluster has recorded, or 0
 	rescued         atomic.Bool               // whether a task with Rescue has begun for the running etcd
+	unchanged       atomic.Bool               // whether the last regular attempt has found nothing to upload
+	pruned          atomic.Uint64             // the id of the cluster for which the last Prune has left no work, or 0
 
 	FinalFile string     // path of the file FinalName
 	finalMu   sync.Mutex // held while the final backup is published or withdrawn
@@ -67,6 +69,7 @@ func (b *Backups) Backup(ctx context.Context, task model.Backup) (agent.LastBack
 	unrecorded := b.RecordOwnCluster(ctx, db.Cluster)
 	last, err := b.uploadIfDue(ctx, db)
 	last.Unrecorded = unrecorded
+	b.unchanged.Store(last.Unchanged)
 	return last, err
 }
 

@@ -50,10 +50,15 @@ func (u *logUpload) ensureBase(ctx context.Context, check *backup.LogCheck, end 
 func (u *logUpload) watch(ctx context.Context, r backup.LogRange, check *backup.LogCheck) error {
 	var w backuprules.Watch
 	var end model.LogPoint
+	var rest backuprules.Rest
 	failed := false
 	for sleep.For(ctx, w.Pause(cmp.Or(u.CheckEvery, backuprules.CheckEvery))) {
 		if !w.Doubts { // otherwise a store that lists a little late would lack the newest segment in both checks
 			end = *u.uploaded.Load()
+		}
+		var skip bool
+		if rest, skip = rest.Turn(end.Index); skip {
+			continue
 		}
 		stock, err := u.checkNewest(ctx, check, end)
 		if err != nil && failed {
@@ -65,6 +70,7 @@ func (u *logUpload) watch(ctx context.Context, r backup.LogRange, check *backup.
 		if u.restorable.Store(stock.Restorable()); stock.Restorable() {
 			stock.Older = u.checkOlder(ctx, check)
 		}
+		rest = backuprules.RestAfter(stock, end.Index)
 		var lost bool
 		if w, lost = w.After(stock); !lost {
 			continue

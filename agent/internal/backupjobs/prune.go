@@ -13,7 +13,14 @@ const maxPrune = 5 * time.Minute
 
 // Prune deletes the parts of the log and the backups that b.KeepLog and b.Keep do not keep. If there are
 // too many, the next call continues.
+//
+// That takes dozens of requests, so Prune does not repeat it while the newest backup has all data. Such a cluster
+// still gets a backup each day.
 func (b *Backups) Prune(ctx context.Context, cluster model.ClusterID) (err error) {
+	if b.unchanged.Load() && b.pruned.Load() == uint64(cluster) {
+		return nil
+	}
+	b.pruned.Store(uint64(cluster)) // prune takes that back if work is left
 	if b.KeepLog != 0 {
 		err = b.prune(ctx, "deleted old segments of the log", func(ctx context.Context) (int, []any, error) {
 			deleted, err := b.Store.PruneLog(ctx, cluster, b.KeepLog, time.Now())
@@ -38,6 +45,9 @@ func (b *Backups) prune(ctx context.Context, message string, run func(context.Co
 	ctx, cancel := context.WithTimeout(ctx, min(maxPrune, b.Every/2))
 	defer cancel()
 	deleted, attributes, err := run(ctx)
+	if err != nil || ctx.Err() != nil {
+		b.pruned.Store(0)
+	}
 	if deleted == 0 {
 		return err
 	}

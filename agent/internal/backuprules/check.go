@@ -11,6 +11,8 @@ const (
 	CheckEvery = time.Minute
 	// recheckShare shortens that interval after a check that has missed a file.
 	recheckShare = 6
+	// restTurns is how many of these intervals pass between two checks of a range that gets no uploads.
+	restTurns = 5
 )
 
 // Stock is what the names in the store show about a range.
@@ -56,6 +58,29 @@ func (w Watch) Pause(every time.Duration) time.Duration {
 		return every / recheckShare
 	}
 	return every
+}
+
+// Rest lets an agent skip checks while it uploads nothing, so that an idle cluster makes few requests. It begins
+// only after a check has found all files, and ends with the next upload. The zero value skips no check.
+type Rest struct {
+	end  uint64
+	left int
+}
+
+// RestAfter returns the state after a check of the entries up to the index end.
+func RestAfter(s Stock, end uint64) Rest {
+	if s.Lacks() != "" {
+		return Rest{}
+	}
+	return Rest{end: end, left: restTurns - 1}
+}
+
+// Turn reports whether the agent skips the check that is due. end is the index of the last uploaded entry.
+func (r Rest) Turn(end uint64) (_ Rest, skip bool) {
+	if r.left == 0 || end != r.end {
+		return Rest{}, false
+	}
+	return Rest{end: end, left: r.left - 1}, true
 }
 
 // An agent uploads at most MaxRenewals snapshots in RenewalPeriod because a range lacks a base.

@@ -53,6 +53,34 @@ func TestWatch(t *testing.T) {
 	}
 }
 
+// TestRest counts the checks of an hour.
+func TestRest(t *testing.T) {
+	whole := Stock{HasBase: true}
+	for name, c := range map[string]struct {
+		stock Stock
+		end   func(minute uint64) uint64
+		want  int
+	}{
+		"no uploads":               {whole, func(uint64) uint64 { return 7 }, 12},
+		"uploads in each minute":   {whole, func(minute uint64) uint64 { return minute }, 60},
+		"uploads every other one":  {whole, func(minute uint64) uint64 { return minute / 2 }, 30},
+		"no uploads, and no base":  {Stock{}, func(uint64) uint64 { return 7 }, 60},
+		"no uploads, and old hole": {Stock{HasBase: true, Older: []Hole{{}}}, func(uint64) uint64 { return 7 }, 60},
+	} {
+		var r Rest
+		checks := 0
+		for minute := range uint64(time.Hour / CheckEvery) {
+			var skip bool
+			if r, skip = r.Turn(c.end(minute)); !skip {
+				r, checks = RestAfter(c.stock, c.end(minute)), checks+1
+			}
+		}
+		if checks != c.want {
+			t.Errorf("%s: got %d checks, want %d", name, checks, c.want)
+		}
+	}
+}
+
 // TestRenewals has a store that loses everything for a week.
 func TestRenewals(t *testing.T) {
 	var r Renewals

@@ -1,7 +1,7 @@
 // Package backuprules decides when the agent uploads a snapshot, when the stored log begins a new range, and
 // what a range needs. It uses no I/O, clock or randomness. Package member reads etcd and the store, asks these
 // rules, and writes. The simulator asks the same rules, except those about single entries, marked or unreadable
-// backups, and the pauses between attempts to make room.
+// backups, and the pauses between checks and between attempts to make room.
 //
 // Which node uploads is a decision of the policy, see the package maintain. The rules here run on that node.
 // They depend on what is in the store, so a node that takes over continues the work of the last one.
@@ -32,7 +32,8 @@
 //
 // The agent that uploads the log lists the store in each [CheckEvery]. The names show whether the range has a base, and
 // a [Chain] of them shows each [Hole]. The agent reports writes as saved only while that [Stock] can restore them. If two
-// checks in a row miss a file ([Watch]), it begins a new range, as often as [Renewals] allows.
+// checks in a row miss a file ([Watch]), it begins a new range, as often as [Renewals] allows. While it uploads nothing,
+// it checks less often ([Rest]).
 //
 // # Segments (segment.go)
 //
