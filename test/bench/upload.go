@@ -46,8 +46,7 @@ func measureUpload(ctx context.Context, b *bench) (err error) {
 			return err
 		}
 	}
-	ratios, err := b.uploadInTurns(ctx, small, large)
-	if err != nil {
+	if err := b.uploadInTurns(ctx, small, large); err != nil {
 		return err
 	}
 	var restores []float64 // in seconds per byte
@@ -67,7 +66,9 @@ func measureUpload(ctx context.Context, b *bench) (err error) {
 		}
 		restores = append(restores, took/float64(u.last.Size))
 	}
-	b.add("upload", "time of a backup with ten times the data", "x", ratios).atMost(12)
+	b.add("upload", "CPU time of the agent for a backup with ten times the data", "x", growth(small.agent, large.agent)).atMost(12)
+	// The duration has no limit, because it includes etcd's garbage collector, whose work grows faster than the data.
+	b.add("upload", "time of a backup with ten times the data", "x", growth(small.wall, large.wall))
 	b.add("upload", "time of a restore with ten times the data", "x", []float64{10 * restores[1] / restores[0]}).atMost(12)
 	return nil
 }
@@ -77,37 +78,42 @@ type uploads struct {
 	*processhosts.Fleet
 	size int64
 	last backup.Snapshot
-	// seconds has the durations. agent and etcd have the CPU time in seconds for each GB, which shows where a difference
-	// comes from.
-	seconds, agent, etcd []float64
+	// seconds has the durations, and wall the same for each GB. agent and etcd have the CPU time in seconds for each GB.
+	seconds, wall, agent, etcd []float64
 }
 
-// uploadInTurns compares each large backup with the small ones before and after it. It compares the time for each
-// byte, because a database grows in steps.
-func (b *bench) uploadInTurns(ctx context.Context, small, large *uploads) (ratios []float64, err error) {
-	before, err := b.uploadOnce(ctx, small)
+// uploadInTurns makes a small backup before and after each large one.
+func (b *bench) uploadInTurns(ctx context.Context, small, large *uploads) error {
+	err := b.uploadOnce(ctx, small)
 	for run := 0; run < uploadRuns && err == nil; run++ {
-		took, failure := b.uploadOnce(ctx, large)
-		after, later := b.uploadOnce(ctx, small)
-		ratios, before, err = append(ratios, 10*took/((before+after)/2)), after, errors.Join(failure, later)
-		b.say("upload: run %d of %d: %.1f times as long", run+1, uploadRuns, ratios[run])
+		b.say("upload: run %d of %d", run+1, uploadRuns)
+		err = errors.Join(b.uploadOnce(ctx, large), b.uploadOnce(ctx, small))
 	}
-	return ratios, err
+	return err
 }
 
-// uploadOnce adds a sample, and returns its seconds for each GB.
-func (b *bench) uploadOnce(ctx context.Context, u *uploads) (float64, error) {
+// growth compares each large backup with the small ones before and after it, and returns the factors for ten times
+// the data. The samples are for each GB, because a database grows in steps.
+func growth(small, large []float64) (factors []float64) {
+	for i, cost := range large {
+		factors = append(factors, 10*cost/((small[i]+small[i+1])/2))
+	}
+	return factors
+}
+
+// uploadOnce adds a sample.
+func (b *bench) uploadOnce(ctx context.Context, u *uploads) error {
 	h := u.Hosts()[0]
 	agentEnd, etcdEnd := cpuShare(h, processhosts.AgentUnit), cpuShare(h, processhosts.EtcdUnit)
 	s, took, err := b.backupNow(ctx, h)
 	var agent, etcd float64
 	if err := errors.Join(err, agentEnd(&agent), etcdEnd(&etcd)); err != nil {
-		return 0, err
+		return err
 	}
 	perGB := took.Seconds() / (float64(s.Size) / 1e9)
-	u.last, u.seconds = s, append(u.seconds, took.Seconds())
+	u.last, u.seconds, u.wall = s, append(u.seconds, took.Seconds()), append(u.wall, perGB)
 	u.agent, u.etcd = append(u.agent, perGB*agent/100), append(u.etcd, perGB*etcd/100)
-	return perGB, nil
+	return nil
 }
 
 // backupNow runs quorumd backup now, and returns the backup and how long the command took.
