@@ -11,7 +11,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"slices"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
@@ -37,6 +37,16 @@ func allFeatures(s3URL string) func(*processhosts.Config) {
 	}
 }
 
+// asInitOnAWS gives the agents the settings that quorumd init writes for AWS.
+func asInitOnAWS(s3URL string) func(*processhosts.Config) {
+	return func(c *processhosts.Config) {
+		processhosts.InitSettings(c)
+		allFeatures(s3URL)(c)
+		c.AgentEnv = append(c.AgentEnv, "QUORUMD_BACKUP_KEEP=8", "QUORUMD_BACKUP_KEEP_HOURLY=24", "QUORUMD_BACKUP_KEEP_DAILY=30",
+			"QUORUMD_IMAGE_PARAMETER=/quorumd/etcd/image", "QUORUMD_IMAGE_READ_TEMPLATE=false")
+	}
+}
+
 // awaitFeatures waits until the agents have written the DNS record and a backup. Otherwise the
 // benchmark could measure agents whose features do not work.
 func awaitFeatures(ctx context.Context, f *processhosts.Fleet) error {
@@ -59,10 +69,20 @@ func awaitFeatures(ctx context.Context, f *processhosts.Fleet) error {
 	})
 }
 
-// countedS3 is an S3 server behind a proxy that counts the requests.
+// countedS3 is an S3 server behind a proxy that records the requests.
 type countedS3 struct {
 	*httptest.Server
-	requests atomic.Int64
+	mu       sync.Mutex
+	requests []string
+}
+
+// takeRequests returns the requests since its last call.
+func (s *countedS3) takeRequests() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := s.requests
+	s.requests = nil
+	return all
 }
 
 // startS3 starts an S3 server. The caller must close it.
@@ -77,7 +97,9 @@ func (b *bench) startS3(ctx context.Context) (*countedS3, error) {
 	}
 	s := &countedS3{}
 	s.Server = httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		s.requests.Add(1)
+		s.mu.Lock()
+		s.requests = append(s.requests, time.Now().Format(time.TimeOnly)+" "+r.In.Method+" "+r.In.URL.RequestURI())
+		s.mu.Unlock()
 		r.SetURL(to)
 		r.Out.Host = r.In.Host // the signature includes the host name
 	}})

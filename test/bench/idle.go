@@ -11,10 +11,12 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/config"
 )
 
-// measureIdle counts the AWS calls of the idle agents of three nodes, with backups, a DNS name and
-// certificates. It also measures the size of the binary.
+// measureIdle counts the AWS calls of the idle agents of three nodes, with the settings of quorumd init. It also
+// measures the size of the binary.
 func measureIdle(ctx context.Context, b *bench) (err error) {
 	info, err := os.Stat(b.bin.Quorumd)
 	if err != nil {
@@ -26,7 +28,7 @@ func measureIdle(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	defer s3.Close()
-	f, err := b.launchAs(ctx, 3, allFeatures(s3.URL))
+	f, err := b.launchAs(ctx, 3, asInitOnAWS(s3.URL))
 	if err != nil {
 		return err
 	}
@@ -34,19 +36,25 @@ func measureIdle(ctx context.Context, b *bench) (err error) {
 	if err := awaitFeatures(ctx, f); err != nil {
 		return err
 	}
-	// Wait until the agents are idle. They have more work in the first seconds after their start.
-	if err := sleep(ctx, 20*time.Second); err != nil {
+	// Wait until the agents are idle. They have more work in the first minute after their start.
+	if err := sleep(ctx, 2*time.Minute); err != nil {
 		return err
 	}
 	f.Cloud.ResetCalls()
-	s3.requests.Store(0)
+	s3.takeRequests()
+	// Some calls are made only once in each interval of the backups.
+	period := config.Default().Backup.Every
 	began := time.Now()
-	b.say("idle: measuring idle agents for %s", b.idle)
-	if err := sleep(ctx, b.idle); err != nil {
+	b.say("idle: measuring idle agents for %s", period)
+	if err := sleep(ctx, period); err != nil {
 		return err
 	}
 	took := time.Since(began)
-	aws, imds := int(s3.requests.Load()), 0
+	aws, imds := 0, 0
+	for _, request := range s3.takeRequests() {
+		aws++
+		b.say("idle: an agent called s3: %s", request)
+	}
 	for _, c := range f.Cloud.Calls() {
 		if c.Service == "imds" {
 			imds++
@@ -55,7 +63,7 @@ func measureIdle(ctx context.Context, b *bench) (err error) {
 			b.say("idle: %s called %s:%s", c.Instance, c.Service, c.Action)
 		}
 	}
-	b.add("idle", "AWS calls per minute, whole cluster", "calls", []float64{float64(aws) / took.Minutes()}).atMost(1)
+	b.add("idle", "AWS calls per minute, whole cluster", "calls", []float64{float64(aws) / took.Minutes()}).atMost(3)
 	b.add("idle", "metadata reads per minute, one node", "reads", []float64{float64(imds) / took.Minutes() / 3})
 	return nil
 }
