@@ -25,9 +25,9 @@ func (c Config) findSelf(l list, known addressBook) (Node, error) {
 	case unresolved != nil:
 		return Node{}, fmt.Errorf("this machine does not find itself in the list: %w", unresolved)
 	case c.Self == "":
-		return Node{}, fmt.Errorf("the list lacks this node, %s (%s): restore an address that has changed, or add this node to the list on all nodes; %s", ownAddress(l, known), l, behindNAT)
+		return Node{}, fmt.Errorf("the list lacks the agent's node, %s (%s): restore an address that has changed, or add the node to the list on all nodes; %s", ownAddress(l, known), l, behindNAT)
 	case len(named) == 0:
-		return Node{}, fmt.Errorf("the list (%s) lacks this node, %s: correct the list or platform.self", l, c.Self)
+		return Node{}, fmt.Errorf("the list (%s) lacks the agent's node, %s: correct the list or platform.self", l, c.Self)
 	}
 	address := named[0].Host
 	if named[0].Local.IsValid() {

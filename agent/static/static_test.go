@@ -96,9 +96,9 @@ func TestFacts(t *testing.T) {
 
 func TestFindSelf(t *testing.T) {
 	for _, c := range []struct{ nodes, self, want string }{
-		{"b=10.0.0.2 c=10.0.0.3", "", "the list lacks this node"},
+		{"b=10.0.0.2 c=10.0.0.3", "", "the list lacks the agent's node"},
 		{three, "b", "this machine does not have the address 10.0.0.2"},
-		{three, "d", "lacks this node, d"},
+		{three, "d", "lacks the agent's node, d"},
 		{three + " d=127.0.0.1", "", "addresses of several nodes (a=10.0.0.1, d=127.0.0.1)"},
 		{three + " d=10.0.0.1", "a", "are the same node"},
 	} {

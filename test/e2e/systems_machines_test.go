@@ -245,7 +245,7 @@ func (o *ownMachines) refuseOtherEtcd(m *plainMachine) {
 func (o *ownMachines) refuseWrongList(m *plainMachine) {
 	o.t.Log("the list lacks a machine, or has a name that does not resolve")
 	o.computer.run("cd /root; quorumd init etcd --dir lacks --nodes etcd-a=10.77.0.11; quorumd init etcd --dir unknown --nodes etcd-b=typo.example.com")
-	o.refusesScript("lacks", m, "the list lacks this node")
+	o.refusesScript("lacks", m, "the list lacks the agent's node")
 	o.refusesScript("unknown", m, "typo.example.com of the node etcd-b does not resolve")
 	o.computer.refuses("head -c 100000 /root/etcd/install.sh | ssh "+m.Addr().String()+" sudo sh", "")
 	m.run("test ! -e /etc/quorumd")
