@@ -83,7 +83,7 @@ func ClusterOfLog(ctx context.Context, cfg config.Config, store *backup.Store, n
 	case c.Several:
 		return 0, errors.New("the store has several clusters: " + remedy)
 	case !c.Found():
-		return 0, NotStored{Err: errors.New("the store has no backup, or only marked ones (see 'quorumd backup list')")}
+		return 0, NotStored{Err: errors.New("the store has no backup (or only marked ones, see 'quorumd backup list')")}
 	default:
 		if id := c.Backup.Cluster(); id != c.Last {
 			report(fmt.Sprintf("warning: the newest cluster %s has no usable snapshot, so the data is that of the earlier cluster %s, and lacks all later writes", c.Last, id))
