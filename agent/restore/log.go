@@ -36,11 +36,6 @@ func Spans(ctx context.Context, store *backup.Store, cluster model.ClusterID) ([
 	return replay.Spans(ctx, store, cluster)
 }
 
-// OneHistory returns an error if the store has the logs of two clusters with this id.
-func OneHistory(ctx context.Context, store *backup.Store, cluster model.ClusterID) error {
-	return replay.OneHistory(ctx, store, cluster)
-}
-
 // HolesOf returns an error that names each missing segment within the spans.
 func HolesOf(ctx context.Context, store *backup.Store, spans []Span) error {
 	return replay.HolesOf(ctx, store, spans)

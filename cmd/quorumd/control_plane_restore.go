@@ -76,12 +76,6 @@ func (a *app) prepareRestore(ctx context.Context, flags *controlPlaneFlags, o re
 		return seen.withOtherNodes(err)
 	}
 	defer data.Close()
-	wantsLatest := o.Moment != nil && o.Moment.Revision == 0 && o.Moment.Time.IsZero()
-	if wantsLatest {
-		if err := restore.OneHistory(ctx, data.Store, data.Cluster); err != nil {
-			return err
-		}
-	}
 	a.ui.sayRestored(data.Backup, len(data.Contents.Corrupt) > 0)
 	if o.Moment != nil {
 		a.ui.sayReplayed(data.Replayed)
@@ -100,7 +94,7 @@ func (a *app) prepareRestore(ctx context.Context, flags *controlPlaneFlags, o re
 	if len(p.LeftOut) > 0 {
 		a.ui.say("The new cluster leaves out %s. Never start etcd there with its old data.", clean(controlplane.Names(p.LeftOut)))
 	}
-	if wantsLatest {
+	if wantsLatest := o.Moment != nil && o.Moment.Revision == 0 && o.Moment.Time.IsZero(); wantsLatest {
 		a.sayOwnData(ctx, node, p, choice, flags.dir)
 	}
 	if unread != nil {

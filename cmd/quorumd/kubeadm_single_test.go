@@ -107,6 +107,9 @@ func TestKubeletStartsTooEarly(t *testing.T) {
 			t.Fatalf("the command exits with %d, want a refusal that names the time:\n%s", code, out)
 		}
 	}
+	if out, code := n.quorumd("backup", "export", "--latest", n.path("latest.db")); code != exitFailed || !remedy.MatchString(out) {
+		t.Errorf("backup export --latest exits with %d, want the same refusal:\n%s", code, out)
+	}
 	out, code := n.quorumd("kubeadm", "prepare", "--time", advised[1], "--dir", dir)
 	if code != exitOK || !n.hasPrepared(dir, "export.db") { // the last value of awaitBackups
 		t.Errorf("with the advised time, the command exits with %d, or the data lacks the last writes:\n%s", code, out)

@@ -435,6 +435,9 @@ func TestLogOfClusterWithSameID(t *testing.T) {
 			l.wantSame("the old history", l.at(replay.Target{Time: then.Add(time.Millisecond)}), old)
 			if writes == 0 {
 				l.wantRefusal(replay.Target{Revision: 5}, "twice: use --time")
+				if _, _, err := l.replays.Latest(l.ctx, got(l.store.Newest(l.ctx, l.id))); err == nil || !strings.Contains(err.Error(), "began again") {
+					t.Errorf("without a target: got the error %v, want one about the two histories", err)
+				}
 			}
 		})
 	}

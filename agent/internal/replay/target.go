@@ -116,22 +116,26 @@ func (p Replayer) spanWith(ctx context.Context, cluster model.ClusterID, t Targe
 		return Span{}, p.outside(ctx, cluster, t, spans)
 	}
 	s := having[len(having)-1]
-	// Two agents can have uploaded the same entries to two ranges, but then at the same time.
-	if first := having[0]; t.Revision != 0 && first.To.Before(s.log.Began) && first.log.Mark.Index >= s.log.Start.First {
+	if t.Revision != 0 && beginsAgain(having[0].log, s.log) {
 		return Span{}, fmt.Errorf("cluster %s was created again with the same id, and has had %s twice: use --time; the log has %s", cluster, t, list(having))
 	}
 	return s, nil
 }
 
-// OneHistory returns an error if a cluster was created again with the same id, as after the start of kubeadm's etcd
-// with an empty directory. Its newest data can then be that of either history.
-func OneHistory(ctx context.Context, store *backup.Store, cluster model.ClusterID) error {
+// beginsAgain reports whether the later range is from a cluster that was created again with the same id, as after the
+// start of kubeadm's etcd with an empty directory. Two agents can upload the same entries to two ranges, but then at the same time.
+func beginsAgain(earlier, later backup.LogRange) bool {
+	return later.Start.First < earlier.Mark.Index && earlier.Mark.Time.Before(later.Began)
+}
+
+// oneHistory returns an error if the log of a cluster begins again. Its newest data can then be that of either history.
+func (p Replayer) oneHistory(ctx context.Context, cluster model.ClusterID) error {
 	var later backup.LogRange
-	for r, err := range store.LogRanges(ctx, cluster) {
+	for r, err := range p.Store.LogRanges(ctx, cluster) {
 		if err != nil {
 			return err
 		}
-		if beginsAgain := later.Name != "" && later.Start.First < r.Mark.Index && r.Mark.Time.Before(later.Began); beginsAgain {
+		if later.Name != "" && beginsAgain(r, later) {
 			return fmt.Errorf("cluster %s began again with other data at %s, so it has no single newest data. For the data from before that, which ends at revision %d, "+
 				"replace --latest with: --time %s. For the later data, name a later time, or one of its backups", cluster, later.Began.UTC().Format(time.RFC3339), r.Mark.Revision, Target{Time: r.Mark.Time})
 		}
@@ -170,8 +174,11 @@ func list(spans []Span) string {
 
 // Latest returns the data at the last mark after a snapshot that a replay confirms. The File of the result
 // is nil if the log adds nothing to the snapshot. If the log has later marks, warning says why they are
-// useless.
+// useless. It is an error if the cluster's id has had two histories.
 func (p Replayer) Latest(ctx context.Context, b backup.Snapshot) (result Result, warning string, err error) {
+	if err := p.oneHistory(ctx, b.Cluster); err != nil {
+		return result, "", err
+	}
 	r, err := p.Store.LogAfter(ctx, b)
 	if err != nil || r.Name == "" {
 		return result, "", err
