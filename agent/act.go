@@ -18,8 +18,6 @@ const (
 	actionTimeout = 10 * time.Second
 	// stopTimeout is longer than the 90 s after which systemd kills a unit by default.
 	stopTimeout = 100 * time.Second
-	// defragTimeout is enough for a database of 8 GB, the most that etcd recommends, on a slow disk.
-	defragTimeout = 10 * time.Minute
 	// buildTimeout is enough to copy and rebuild a database of 8 GB on a slow disk.
 	buildTimeout = 30 * time.Minute
 )
@@ -52,7 +50,7 @@ func (a *Agent) begin(ctx context.Context, d model.Decision) {
 	case model.RelieveLeader: // two calls wait for a slow disk
 		timeout = 2 * actionTimeout
 	case model.Defragment:
-		timeout = defragTimeout
+		timeout = model.DefragTimeout
 		if act.Offline { // this action starts etcd again when it is canceled
 			parent = ctx
 		}

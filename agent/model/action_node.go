@@ -3,6 +3,7 @@ package model
 import (
 	"slices"
 	"strings"
+	"time"
 )
 
 // StartEtcd allows systemd to start etcd from now on, and starts etcd.
@@ -90,6 +91,9 @@ type Defragment struct {
 	// The field Why tells why Offline is not set. It is only for the log, and can be empty.
 	Why string
 }
+
+// DefragTimeout limits a [Defragment]. It is enough for a database of 8 GB, the most that etcd recommends, on a slow disk.
+const DefragTimeout = 10 * time.Minute
 
 // DefragOffline is the text of a [Defragmentation] that has stopped etcd.
 const DefragOffline = "offline"

@@ -165,3 +165,20 @@ func TestAfterOfflineDefrag(t *testing.T) {
 		}
 	}
 }
+
+// TestDefragBlamesKubelet checks that only the duration of the request itself points to the liveness probe.
+func TestDefragBlamesKubelet(t *testing.T) {
+	for took, want := range map[time.Duration]bool{time.Second: false, 123 * time.Second: true, model.DefragTimeout: false} {
+		cfg, v, ended := model.DefaultConfig(), aboutToDefragment(), t0.Add(-2*time.Minute)
+		marked := ended.Add(-took - 5*time.Minute) // the node has then waited for a compaction
+		cfg.Platform.HasOwner, v.Started = true, marked
+		v.Members.Value.Instances = map[model.MemberID]model.InstanceID{1: "i-1"}
+		v.Lock.Value.Defrags = []model.DefragRequest{{Instance: "i-1"}}
+		v.Outcomes[model.MarkInProgress{}.Key()] = model.Outcome{Ended: marked, Succeeded: marked}
+		v.Outcomes[model.Defragment{}.Key()] = model.Outcome{Started: ended.Add(-took), Ended: ended, Failures: 1, LastErr: "EOF"}
+		_, d := Next(cfg, model.State{}, v)
+		if end, _ := d.Action.(model.EndDefragRequest); !strings.Contains(end.Err, "EOF") || strings.Contains(end.Err, "kubelet") != want {
+			t.Errorf("after %s: got the action %#v; want the error, and a mention of the kubelet: %t", took, d.Action, want)
+		}
+	}
+}

@@ -182,20 +182,22 @@ func defragNow(p *know.Pass, h model.Holder) model.Verdict {
 	// full, etcd does not accept the text of an error.
 	canStoreResult := last.Done() || !p.NoSpace()
 	if tried && requestIsOpen(p) && canStoreResult {
-		ver.Action = model.EndDefragRequest{Err: explainFailure(p, last.LastErr, last.Ended.Sub(marked))}
+		ver.Action = model.EndDefragRequest{Err: explainFailure(p, last)}
 		return ver
 	}
 	return disrupt.ReleaseBecause(h, ver)
 }
 
 // explainFailure adds the likely cause to the error of a long defragmentation. The error itself only shows a broken connection.
-func explainFailure(p *know.Pass, failure string, took time.Duration) string {
+func explainFailure(p *know.Pass, last model.Outcome) string {
 	const livenessLimit = 2 * time.Minute // with kubeadm's settings for the probe
-	if failure == "" || !p.Config.Platform.HasOwner || took < livenessLimit {
-		return failure
+	took := last.Ended.Sub(last.Started)
+	kubeletCanHaveEndedIt := p.Config.Platform.HasOwner && livenessLimit <= took && took < model.DefragTimeout
+	if last.LastErr == "" || !kubeletCanHaveEndedIt {
+		return last.LastErr
 	}
 	return fmt.Sprintf("the defragmentation has failed after %s, probably because the kubelet has restarted etcd: "+
-		"raise failureThreshold of the livenessProbe in etcd.yaml, and repeat it (%s)", took.Round(time.Second), failure)
+		"raise failureThreshold of the livenessProbe in etcd.yaml, and repeat it (%s)", took.Round(time.Second), last.LastErr)
 }
 
 // lastCheck returns why the defragmentation must not begin, according to the newest observations.
