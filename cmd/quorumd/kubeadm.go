@@ -47,7 +47,7 @@ changes a quorumd.yaml that you have written yourself.`,
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the configuration, and change nothing")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !cmd.Flags().Changed("manifest") {
-			manifest = cmp.Or(a.sourceManifest(), manifest)
+			manifest = a.manifestPath("")
 		}
 		manifest, err := filepath.Abs(manifest) // the agent reads it again
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumd/quorumd/agent/smallfile"
+	"github.com/quorumd/quorumd/agent/certs"
 )
 
 // Etcdctl returns a command of etcdctl that connects to this node's member with the agent's credentials. Flags among
@@ -20,18 +20,14 @@ func (n Node) Etcdctl(ctx context.Context, args, environ []string) (*exec.Cmd, e
 		return nil, err
 	}
 	e := n.config.Etcd
-	var password []byte
-	if e.PasswordFile != "" {
-		if password, err = smallfile.Read(e.PasswordFile, smallfile.MaxText); err != nil {
-			return nil, fmt.Errorf("read etcd.password_file: %w", err)
-		}
-	}
-	firstLine, _, _ := strings.Cut(string(password), "\n")
 	hasFlag := func(name string) bool {
 		return slices.ContainsFunc(args, func(a string) bool { return a == "--"+name || strings.HasPrefix(a, "--"+name+"=") })
 	}
-	if hasFlag("user") {
-		firstLine = ""
+	var password string
+	if e.PasswordFile != "" && !hasFlag("user") {
+		if password, err = certs.NewSecret(e.PasswordFile).Read(); err != nil {
+			return nil, fmt.Errorf("read etcd.password_file: %w", err)
+		}
 	}
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env = append([]string{"ETCDCTL_ENDPOINTS=" + n.clientURL.String()}, environ...) // the later one of two counts
@@ -50,7 +46,7 @@ func (n Node) Etcdctl(ctx context.Context, args, environ []string) (*exec.Cmd, e
 	set("cert", e.CertFile)
 	set("key", e.KeyFile)
 	set("user", e.Username)
-	set("password", strings.TrimSuffix(firstLine, "\r"))
+	set("password", password)
 	return cmd, nil
 }
 
