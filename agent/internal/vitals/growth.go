@@ -14,6 +14,8 @@ const (
 	maxLeft = 365 * 24 * time.Hour
 	// recordOverhead is a generous estimate of what etcd stores for a write besides its key and its value.
 	recordOverhead = 100
+	// largestWrite is etcd's default limit for a request.
+	largestWrite = 1.5 * (1 << 20)
 )
 
 // growth is the history of the database's size. It has no fixed horizon, because a database can fill within a minute
@@ -108,9 +110,11 @@ func (h *growth) filling() model.Filling {
 	}
 	m, found := h.since(func(m timed[mark]) bool { return now.peak-m.value.peak >= db.Size/3 })
 	puts, newKeys := now.puts-m.value.puts, float64(now.keys-m.value.keys)
+	// One client can rewrite a large value while another one adds many small keys.
+	rewritesCanFill := (puts-newKeys)*largestWrite >= float64(now.peak-m.value.peak)/2
 	switch {
 	case !found || puts <= 0:
-	case newKeys >= puts*2/3:
+	case newKeys >= puts*2/3 && !rewritesCanFill:
 		return model.FillingLive
 	case newKeys <= puts/20:
 		return model.FillingHistory

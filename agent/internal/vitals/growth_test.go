@@ -118,6 +118,20 @@ func TestHarmlessGrowth(t *testing.T) {
 	}
 }
 
+// TestLargeRewritesAreNotLive has few writes that fill the database, and many that add a small key. The advice for live
+// data would make an operator delete keys.
+func TestLargeRewritesAreNotLive(t *testing.T) {
+	const rewrites, size = 10, 1_000_000
+	s := newStore(0.1)
+	for s.db.Size < quota*9/10 {
+		db := &s.db
+		db.Revision, db.InUse, db.Puts, db.PutBytes = db.Revision+rewrites, db.InUse+rewrites*size, db.Puts+rewrites, db.PutBytes+rewrites*size
+		if s.run(5*time.Second, 0.0001, 0); s.growth.By == model.FillingLive {
+			t.Fatalf("with %d bytes, got %+v, want no claim that they are live data", db.Size, s.growth)
+		}
+	}
+}
+
 // TestCauseOutlastsTheAlarm checks that the advice for a full database still knows what has filled it.
 func TestCauseOutlastsTheAlarm(t *testing.T) {
 	s := newStore(0.1)
