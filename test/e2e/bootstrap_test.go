@@ -130,9 +130,13 @@ func (s *foundings) crashAfterAgreement() {
 	blocker := "/srv/etcd/data/" + datadir.WorkName
 	s.a.run("install -d -m 700 -o etcd /srv/etcd/data; touch " + blocker)
 	s.a.run(bootstrap + " --discard")
-	s.awaitText(s.a.Host, "writing the data of cluster.*"+blocker)
+	awaitError := func() {
+		s.awaitText(s.a.Host, "writing the data of cluster.*a file with this name exists")
+		s.a.await("quorumd status | grep '^details: .*" + blocker + "'") // the first line has no room for the path
+	}
+	awaitError()
 	s.a.run("systemctl kill --signal KILL quorumd; systemctl restart quorumd")
-	s.awaitText(s.a.Host, "writing the data of cluster.*"+blocker)
+	awaitError()
 	s.awaitText(s.b.Host, "etcd0 starts cluster")
 	s.a.refuses(bootstrap+" --discard", "etcd0 already starts cluster")
 	s.b.refuses(bootstrap+" --discard", "etcd0 already starts cluster")
