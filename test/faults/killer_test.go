@@ -116,6 +116,16 @@ func (k *killer) finish(w *world) error {
 	return nil
 }
 
+// awaitKills waits until each planned kill has happened, or has become impossible.
+func (k *killer) awaitKills(w *world) error {
+	return w.await("the planned kills of agents", func() error {
+		if open := k.pending(); len(open) > 0 {
+			return fmt.Errorf("still missing: %s", strings.Join(open, ", "))
+		}
+		return nil
+	})
+}
+
 // pending returns the planned kills that have not happened yet, but are still possible.
 func (k *killer) pending() []string {
 	k.mu.Lock()

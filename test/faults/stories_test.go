@@ -66,7 +66,11 @@ func (k *killer) reboot(w *world, round int) error {
 func (k *killer) rejoin(w *world, round int) error {
 	ids, _ := w.followers()
 	k.setPlan(planKills(rejoining, round, ids[0], nil)...)
-	return w.Remove(w.ctx, ids[0])
+	if err := w.Remove(w.ctx, ids[0]); err != nil || round >= 3 {
+		return err
+	}
+	// Another agent promotes the member, so the fleet can settle before the killed agent has saved its record.
+	return k.awaitKills(w)
 }
 
 // withdraw launches three instances. When the first agent proposes a cluster of three, the test
@@ -84,12 +88,7 @@ func (k *killer) withdraw(w *world, round int) error {
 		if err := errors.Join(w.PowerOff(off.ID), w.Scale(4)); err != nil {
 			return err
 		}
-		if err := w.await("an agent to be killed at its withdrawal", func() error {
-			if open := k.pending(); len(open) > 0 {
-				return errors.New(open[0])
-			}
-			return nil
-		}); err != nil {
+		if err := k.awaitKills(w); err != nil {
 			return err
 		}
 		tooLate := k.hasCommitted()
