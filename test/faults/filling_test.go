@@ -34,11 +34,14 @@ type filler struct {
 	key    func(n int) string
 	// written counts the acknowledged writes, and bytes their keys and values.
 	written, bytes int
+	// compacts makes the filler compact the history regularly, as Kubernetes does.
+	compacts bool
 }
 
 const (
-	fillerValue = 32 << 10
-	fillerEvery = 200 * time.Millisecond
+	fillerValue         = 32 << 10
+	fillerEvery         = 200 * time.Millisecond
+	writesPerCompaction = 16
 )
 
 // newFiller stops the application, whose small new keys would hide what the filler's writes are.
@@ -55,6 +58,9 @@ func (f *filler) write() error {
 	_, err := f.client.Put(f.ctx, key, strings.Repeat("x", fillerValue))
 	if err == nil {
 		f.written, f.bytes = f.written+1, f.bytes+len(key)+fillerValue
+		if f.compacts && f.written%writesPerCompaction == 0 {
+			f.compactAll(f.client)
+		}
 	}
 	return err
 }
@@ -146,6 +152,7 @@ func fillingPrefix(w *world) error {
 	const prefix = tenant + "events/"
 	f, done := w.newFiller(func(n int) string { return fmt.Sprint(prefix, n) })
 	defer done()
+	f.compacts = true // otherwise the key that the judge rewrites could explain the growth, too
 	f.fill(`most of it is live data\n.*adds keys.*: quorumd top`)
 	f.awaitFirstRow(func(r topResult) []topRow { return r.Data.Live.Rows }, topRow{prefix, f.written, f.bytes})
 	f.awaitOutage(`is full, mostly with live data\ndo: Delete keys.*: quorumd top`)
