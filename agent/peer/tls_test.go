@@ -122,6 +122,20 @@ func TestInconclusive(t *testing.T) {
 	}
 }
 
+// TestRefusalOutlastsClose takes the steps of net/http when a refusal arrives before the request is written.
+func TestRefusalOutlastsClose(t *testing.T) {
+	ca := newCA(t)
+	stranger, good := newSide(t, newCA(t), testca.Leaf{Name: "stranger"}, ca), newSide(t, ca, testca.Leaf{Name: "good"}, ca)
+	url, _ := agentOf(t, good.set)
+	conn, err := NewClient(stranger.set).Transport.(*http.Transport).DialTLSContext(t.Context(), "tcp", strings.TrimPrefix(url, "https://"))
+	must(t, err)
+	_, readErr := conn.Read(make([]byte, 1))
+	conn.Close()
+	if _, err := conn.Write([]byte("GET")); !errors.Is(readErr, ErrInconclusive) || !errors.Is(err, ErrInconclusive) {
+		t.Errorf("got the errors %q and %q, want ErrInconclusive for the read and for the write", readErr, err)
+	}
+}
+
 // TestRotation replaces the CA first on one side, then on the other. While the CAs differ, the
 // existing connection must still work, but a new one must fail. After that, new connections must
 // work again.

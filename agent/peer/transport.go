@@ -106,6 +106,7 @@ type unconfirmedConn struct {
 	*tls.Conn
 	dialer   *dialer
 	received atomic.Bool
+	refusal  atomic.Pointer[error] // the first result of markRefused that matches ErrInconclusive
 }
 
 func (c *unconfirmedConn) Read(b []byte) (int, error) {
@@ -125,13 +126,19 @@ func (c *unconfirmedConn) Write(b []byte) (int, error) {
 // markRefused converts an error of the connection. If the connection broke before the first byte
 // from the server, the server has probably rejected the client's certificate, and markRefused
 // returns an [ErrInconclusive]. It returns timeouts unchanged, and also errors of connections that
-// this side has closed.
+// this side has closed for another reason.
 func (c *unconfirmedConn) markRefused(err error) error {
+	// net/http closes the connection when a read fails, and can then report the error of its write instead.
+	if refusal := c.refusal.Load(); refusal != nil && err != nil {
+		return *refusal
+	}
 	var timeout net.Error
 	if err == nil || c.received.Load() || errors.Is(err, net.ErrClosed) || errors.As(err, &timeout) && timeout.Timeout() {
 		return err
 	}
-	return newInconclusive("the agent closed the connection right after the TLS handshake, so it probably rejects the node's certificate", c.dialer.certs.Explain(err))
+	refusal := newInconclusive("the agent closed the connection right after the TLS handshake, so it probably rejects the node's certificate", c.dialer.certs.Explain(err))
+	c.refusal.CompareAndSwap(nil, &refusal)
+	return refusal
 }
 
 // newInconclusive returns an error that matches [ErrInconclusive]. cause can be nil.
