@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // measureIdle counts the AWS calls of the idle agents of three nodes, with the settings of quorumd init. It also
@@ -40,17 +41,32 @@ func measureIdle(ctx context.Context, b *bench) (err error) {
 	if err := sleep(ctx, 2*time.Minute); err != nil {
 		return err
 	}
-	f.Cloud.ResetCalls()
-	s3.takeRequests()
-	// Some calls are made only once in each interval of the backups.
-	period := config.Default().Backup.Every
-	began := time.Now()
-	b.say("idle: measuring idle agents for %s", period)
-	if err := sleep(ctx, period); err != nil {
+	// Some calls are made only once in each interval of the backups. In the first one, the agents also
+	// confirm the first snapshots, and look for old ones to delete.
+	first, _, err := countCalls(ctx, b, f, s3)
+	if err != nil {
 		return err
 	}
-	took := time.Since(began)
-	aws, imds := 0, 0
+	b.add("idle", "AWS calls per minute, first interval of a new cluster", "calls", []float64{first})
+	aws, imds, err := countCalls(ctx, b, f, s3)
+	if err != nil {
+		return err
+	}
+	b.add("idle", "AWS calls per minute, whole cluster", "calls", []float64{aws}).atMost(3)
+	b.add("idle", "metadata reads per minute, one node", "reads", []float64{imds / 3})
+	return nil
+}
+
+// countCalls returns the calls per minute of all agents, during one interval of the backups.
+func countCalls(ctx context.Context, b *bench, f *processhosts.Fleet, s3 *countedS3) (aws, imds float64, err error) {
+	f.Cloud.ResetCalls()
+	s3.takeRequests()
+	period, began := config.Default().Backup.Every, time.Now()
+	b.say("idle: measuring idle agents for %s", period)
+	if err := sleep(ctx, period); err != nil {
+		return 0, 0, err
+	}
+	minutes := time.Since(began).Minutes()
 	for _, request := range s3.takeRequests() {
 		aws++
 		b.say("idle: an agent called s3: %s", request)
@@ -63,9 +79,7 @@ func measureIdle(ctx context.Context, b *bench) (err error) {
 			b.say("idle: %s called %s:%s", c.Instance, c.Service, c.Action)
 		}
 	}
-	b.add("idle", "AWS calls per minute, whole cluster", "calls", []float64{float64(aws) / took.Minutes()}).atMost(3)
-	b.add("idle", "metadata reads per minute, one node", "reads", []float64{float64(imds) / took.Minutes() / 3})
-	return nil
+	return aws / minutes, imds / minutes, nil
 }
 
 // cpuTime returns the CPU time that a process has used so far. It adds up the times of all threads
