@@ -41,7 +41,8 @@ type call struct {
 	// removalRequested is for the field of [Applied] with this name.
 	removalRequested bool
 	// drained reports whether the machine was drained when the call began.
-	drained bool
+	drained        bool
+	refusedClients bool // see Applied.RefusedClients
 }
 
 // begin starts the action of a decision. The action's effect on the world and its result for the

@@ -95,15 +95,15 @@ func (c *Checker) removedUnderLock(at time.Duration, e Applied, s *clusterSeen, 
 	case own && s.inProgress(m.Instance):
 	case own && late && s.was(w, func(is ClusterIs) bool { return is.inProgress(m.Instance) }):
 	case abandoned && c.hookHalfOver(at, e, m.Instance):
-	case abandoned, own && c.waitedForLock(at, e, s):
+	case abandoned, own && e.RefusedClients, own && c.waitedForLock(at, e, s):
 		c.removedNextToHolders(at, e, s, m)
 	default:
 		c.fail(at, OneDisrupted, "%s removed the healthy voter %s without a lock in progress", e.Instance, m.ID)
 	}
 }
 
-// removedNextToHolders checks a removal without the lock before the deadline. Either the node has
-// waited long enough, or another agent removes the voter because the node's agent does not respond.
+// removedNextToHolders checks a removal without the lock before the deadline. The node has waited long
+// enough, or its voter serves no clients, or another agent removes the voter because the node's agent does not respond.
 // Nodes that hold the lock can go down at any moment, so they do not count as healthy.
 func (c *Checker) removedNextToHolders(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
 	voters, rest := s.voters(), 0

@@ -48,6 +48,8 @@ type Applied struct {
 	Restarts bool
 	// WrongEtcd reports whether the instance's etcd serves a cluster of its own, not the member in Data.
 	WrongEtcd bool
+	// RefusedClients reports whether the machine's etcd served no clients when the agent decided. It can still have voted.
+	RefusedClients bool
 	// Launching reports whether the instance waits for its launch hook.
 	Launching bool
 	// Answers is the kind of the request that a change of the lock answers. It is empty if no client

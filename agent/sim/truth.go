@@ -28,7 +28,8 @@ func (a *agent) newCall(act model.Action) *call {
 	c := &call{act: act, began: a.w.now, clock: a.m.clock(), number: a.action, responded: r}
 	c.drained, c.rejoinRequested = a.m.isDrained(), a.w.data.rejoins[a.m.memberID()] > 0
 	c.removalRequested = a.isRequestedRemoval(act)
-	c.known, c.uncompared = a.known(), a.informed.comparedAt < a.m.terminatingSince && !a.m.runsWith(refusesClients)
+	c.refusedClients = a.m.runsWith(refusesClients)
+	c.known, c.uncompared = a.known(), a.informed.comparedAt < a.m.terminatingSince && !c.refusedClients
 	h := &a.m.hashes
 	if lock, acquires := act.(model.AcquireLock); acquires && (lock.Claim.Phase == model.Reserved || !a.m.holdsLock()) {
 		h.reservedAt = a.w.now
@@ -60,7 +61,7 @@ func (a *agent) applied(c *call) Applied {
 		ClockAdvanced: m.skew - m.lowestSkew,
 	}
 	e.Known, e.Uncompared, e.RejoinRequested = c.known, c.uncompared, c.rejoinRequested
-	e.RemovalRequested = c.removalRequested
+	e.RemovalRequested, e.RefusedClients = c.removalRequested, c.refusedClients
 	e.Drained, e.UndoFailed = c.drained, c.drained && m.sys.undoFailed
 	e.SlotUncompared, e.Volume = c.slotUncompared, m.disk.volume
 	if in := m.cluster(); in != nil && a.w.data.flaws > 0 {
