@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/sleep"
@@ -78,8 +79,8 @@ func withReportedBackups(saved record.OtherBackups, v model.View) record.OtherBa
 	return all
 }
 
-// MissingBackup describes the newest backup of another node if this node lacks it, and has no later one without a mark.
-// Otherwise it returns "". It needs no running agent.
+// MissingBackup describes the newest backup of another node if this node lacks it, has no later one without a mark,
+// and has no log that ends after it. Otherwise it returns "". It needs no running agent.
 func MissingBackup(ctx context.Context, cfg config.Config) string {
 	return MissingBackupAbove(ctx, cfg, 0)
 }
@@ -102,11 +103,10 @@ func MissingBackupAbove(ctx context.Context, cfg config.Config, revision int64) 
 	}
 	node := slices.MaxFunc(slices.Sorted(maps.Keys(others)), func(a, b model.InstanceID) int { return others[a].Time.Compare(others[b].Time) })
 	newest := others[node]
-	own, err := ownBackups(ctx, cfg.Backup)
+	replaced, err := canReplace(ctx, cfg.Backup, newest)
 	described := fmt.Sprintf("%s of %s UTC", newest.Name, newest.Time.UTC().Format(time.DateTime))
-	replaces := func(s backup.Snapshot) bool { return s.Name == newest.Name || s.Time.After(newest.Time) && !s.Marked() }
 	switch {
-	case slices.ContainsFunc(own, replaces):
+	case replaced:
 		return ""
 	case err != nil:
 		return fmt.Sprintf("%s has the backup %s, and this node cannot read its own backups (%v)", node, described, err)
@@ -114,13 +114,24 @@ func MissingBackupAbove(ctx context.Context, cfg config.Config, revision int64) 
 	return fmt.Sprintf("%s has a newer backup than this node (%s)", node, described)
 }
 
-// ownBackups returns the newest backups in this node's directory. After an error, it can return some.
-func ownBackups(ctx context.Context, c config.Backup) ([]backup.Snapshot, error) {
+// canReplace reports whether this node's directory can restore all that a backup has. It can report true with an error.
+func canReplace(ctx context.Context, c config.Backup, theirs model.NamedBackup) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, ownBackupsTimeout)
 	defer cancel()
 	store, err := backup.Open(ctx, c.URL, StoreOptions(c))
 	if err != nil {
-		return nil, err
+		return false, err
 	}
-	return store.List(ctx, 0, ownBackupsRead)
+	own, err := store.List(ctx, 0, ownBackupsRead)
+	replaces := func(s backup.Snapshot) bool { return s.Name == theirs.Name || s.Time.After(theirs.Time) && !s.Marked() }
+	if found := slices.ContainsFunc(own, replaces); found || err != nil {
+		return found, err
+	}
+	revision, known := backup.RevisionInName(theirs.Name)
+	if !known {
+		return false, nil
+	}
+	spans, _ := replay.Spans(ctx, store, theirs.Cluster) // a log that cannot be read replaces nothing
+	// The snapshot can have a few more revisions than its name says, so the log must also end later.
+	return slices.ContainsFunc(spans, func(s replay.Span) bool { return s.ToRevision >= revision && s.To.After(theirs.Time) }), nil
 }

@@ -3,6 +3,7 @@ package assemble
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/internal/logentry"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 )
@@ -46,7 +48,7 @@ func TestMissingBackup(t *testing.T) {
 	check(err)
 	data := make([]byte, 512)
 	sum := sha256.Sum256(data)
-	own, err := store.Upload(t.Context(), bytes.NewReader(append(data, sum[:]...)), backup.Snapshot{Cluster: 1, Revision: 5, Time: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)})
+	own, err := store.Upload(t.Context(), bytes.NewReader(append(data, sum[:]...)), backup.Snapshot{Cluster: 1, Revision: 5, Index: 5, Time: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)})
 	check(err)
 	check(store.Publish(t.Context(), own))
 	made := func(name string, after time.Duration) model.NamedBackup {
@@ -68,9 +70,18 @@ func TestMissingBackup(t *testing.T) {
 	if lower, same := MissingBackupAbove(t.Context(), cfg, 8), MissingBackupAbove(t.Context(), cfg, 9); lower == "" || same != "" {
 		t.Errorf("got %q for older data, and %q for data with the backup's revision; want only the first warning", lower, same)
 	}
+	log, err := store.AppendLog(backup.LogRange{}.Next(1, own.Time), 1, "3.6.16")
+	check(err)
+	_, err = log.Add(logentry.Entry{Index: 6, Term: 2, Revision: 20, Read: own.Time.Add(time.Minute)})
+	check(errors.Join(err, log.Flush(t.Context())))
+	const at9, at20, at21 = "snapshots/1/00000000000000000009-abcdefgh", "snapshots/1/00000000000000000020-abcdefgh", "snapshots/1/00000000000000000021-abcdefgh"
+	want("this node's log ends after the backup", record.OtherBackups{"b": made(at9, time.Second)}, "")
+	want("the log ends at its revision, but earlier", record.OtherBackups{"b": made(at20, time.Hour)}, "b has a newer backup")
+	want("the log ends later by the clock, but at a lower revision", record.OtherBackups{"b": made(at21, time.Second)}, "b has a newer backup")
 	own.Mark = backup.MarkWrong
 	check(store.Publish(t.Context(), own))
 	want("this node's later backup is marked", record.OtherBackups{"b": made("older", -time.Second)}, "b has a newer backup")
+	want("the log follows only a marked backup", record.OtherBackups{"b": made(at9, time.Second)}, "b has a newer backup")
 	check(os.Rename(dir, filepath.Join(t.TempDir(), "unmounted")))
 	want("no directory", record.OtherBackups{"b": made("older", -time.Second)}, "b has the backup older of 2026-01-02 03:04:04 UTC, and this node cannot read")
 }

@@ -139,7 +139,10 @@ func (a *app) restore(ctx context.Context, o restore.Options, command string, ye
 	a.step("checking the snapshot")
 	r, err := assemble.PlanRestore(ctx, cfg, o)
 	if err != nil {
-		a.warnOfMissingBackup(context.WithoutCancel(ctx), cfg, 0) // the check fails for the name of that backup
+		// The check fails for the name of another node's backup. Other data can be newer than that backup.
+		if _, missing := os.Stat(o.Snapshot); missing != nil && !isStdin(o.Snapshot) {
+			a.warnOfMissingBackup(context.WithoutCancel(ctx), cfg, 0)
+		}
 		return seen.withOtherNodes(err)
 	}
 	defer r.Close()

@@ -126,6 +126,8 @@ func findNewerBackup(m, other *plainMachine) {
 	m.run("systemctl stop quorumd")
 	m.run("quorumd backup list 2>&1 | grep -F " + text)
 	m.run("quorumd restore " + older + " </dev/null 2>&1 | grep -F " + text)
+	m.run("quorumd restore snapshots/1/only-there --dry-run 2>&1 | grep -F " + text)
+	m.run("! quorumd restore /etc/hostname --dry-run >/run/refusal 2>&1; grep /etc/hostname /run/refusal; if grep 'newer backup' /run/refusal; then exit 1; fi")
 	other.run("systemctl start quorumd")
 	m.run("systemctl start quorumd")
 
