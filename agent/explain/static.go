@@ -35,9 +35,9 @@ func StaticMessageID(word string) string {
 // These steps are part of several descriptions.
 const (
 	replaceMachine = "If the machine is lost, install a new one with the same name and address, and it joins on its own. " +
-		"To continue without it, take it from the list, and run `quorumd remove` with its name (docs/static.md, Remove a machine)."
+		"To continue without it, take it from the list, and run `quorumd remove` with its name (docs/nodes.md, Remove a machine, or replace it at another address)."
 	restoreSnapshot = "restore the cluster. If a member's data is left, that is newer than a backup. So run `quorumd restore --stop` on its node, " +
-		"and then `quorumd restore DIRECTORY --others-stopped` with its data directory (docs/restore.md, Continue with the data of a member). " +
+		"and then `quorumd restore DIRECTORY --others-stopped` with its data directory (docs/runbook.md, A majority is lost on static). " +
 		"Otherwise run `quorumd restore FILE --others-stopped` with a backup. Then run `quorumd restore --join` on each other node."
 	startEmpty = " If no node has data, and you need no backup, run `quorumd bootstrap --fresh --discard` instead."
 )
@@ -65,7 +65,7 @@ var staticTexts = map[string]struct{ meaning, do string }{
 		"The data of a voter stays until that voter serves or is removed, because it can be the voter's only data.",
 		"Make images only of machines that have never run the agent. If the disks of two machines were exchanged, put each disk back. " +
 			"If the other node is lost, check with `quorumd status` on a member that its voter is down. " +
-			"Then take that node from the list, and run `quorumd remove` with its name (docs/static.md, Remove a machine)."},
+			"Then take that node from the list, and run `quorumd remove` with its name (docs/nodes.md, Remove a machine, or replace it at another address)."},
 	"ForeignData": {meaning: "The data directory has the data of a member that is not in the agent's saved state. If the member belongs to this node, the agent adopts it. " +
 		"If the member belongs to another node, the agent archives the data. The data of a voter stays until that voter serves or is removed. " +
 		"Until another member responds, the agent cannot know whose data it is, so it waits."},

@@ -106,7 +106,7 @@ func Replace(ctx context.Context, store Editable, now time.Time) (Edit, error) {
 		return Edit{}, ErrTooManyUnfinished
 	}
 	if old.issuer == nil {
-		return Edit{}, fmt.Errorf("%s has no private key, so the old CA cannot sign a new one (docs/tls.md, If the key is lost)", describe(store))
+		return Edit{}, fmt.Errorf("%s has no private key, so the old CA cannot sign a new one (docs/certificates.md, Replace the CA by hand)", describe(store))
 	}
 	subject := pkix.Name{CommonName: caName(now), SerialNumber: rand.Text()[:8]} // etcd names its CAs only by their subjects
 	if _, cluster, found := strings.Cut(old.issuer.Subject.CommonName, " for "); found {
@@ -156,7 +156,7 @@ func (a *authority) linkTo(old *authority, now time.Time) error {
 		return fmt.Errorf("sign the new CA: %w", err)
 	}
 	if old.issuer.MaxPathLenZero {
-		return errors.New("the old CA may not sign another CA, because its path length is 0: replace it by hand (docs/tls.md, If the key is lost)")
+		return errors.New("the old CA may not sign another CA, because its path length is 0: replace it by hand (docs/certificates.md, Replace the CA by hand)")
 	}
 	a.links = append([]*x509.Certificate{link}, old.validLinks(now)...)
 	a.links = a.links[:min(len(a.links), maxLinks)]

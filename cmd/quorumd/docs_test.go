@@ -51,6 +51,9 @@ func wantPrinted(t *testing.T, where, reference, page, anchor string) string {
 // section. A title ends at a closing bracket, or begins with a capital letter and ends with its sentence.
 var namedPage = regexp.MustCompile(`(?:https://\S+/)?\bdocs/([\w-]+)\.md(?:#([\w-]+)|, ([^()\n]+)\)|, ([A-Z][^.()\n]*))?`)
 
+// onlyLinks matches a section of one short line with a link. Such a section keeps an old anchor working.
+var onlyLinks = regexp.MustCompile(`\A#+ .*\n\n[^[\n]{0,80}\[.*\]\(.*\).{0,40}\s*\z`)
+
 // TestDocsPrintsWhatTheProductNames gives the command each reference in the product's strings, units,
 // alerts and templates. An error with such a reference must also lead to the same text.
 func TestDocsPrintsWhatTheProductNames(t *testing.T) {
@@ -60,7 +63,9 @@ func TestDocsPrintsWhatTheProductNames(t *testing.T) {
 			for _, m := range namedPage.FindAllStringSubmatch(text, -1) {
 				found[path.Ext(file)]++
 				page, anchor := m[1], manual.Anchor(m[2]+m[3]+m[4])
-				wantPrinted(t, file, m[0], page, anchor)
+				if out := wantPrinted(t, file, m[0], page, anchor); onlyLinks.MatchString(out) {
+					t.Errorf("%s names %q, which only links to another section: name that one", file, m[0])
+				}
 				want := manual.Section{Page: page, Anchor: anchor}.Command()
 				if got := docsCommands(m[0]); len(got) != 1 || got[0] != want {
 					t.Errorf("%s: the commands for %q are %q, want %q", file, m[0], got, want)

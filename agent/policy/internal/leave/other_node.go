@@ -94,9 +94,9 @@ func wrongRequest(p *know.Pass, r model.Request) (model.Verdict, bool) {
 
 func stillListed(p *know.Pass, node model.InstanceID) model.Verdict {
 	if node == p.View.Self.Instance {
-		return refused("%s is this node: take it from the list on the other nodes, and run the command on one of them (docs/static.md, Remove a machine)", node)
+		return refused("%s is this node: take it from the list on the other nodes, and run the command on one of them (docs/nodes.md, Remove a machine, or replace it at another address)", node)
 	}
-	return refused("%s is still on the list, so it would join again: first take it from the list on all other nodes (docs/static.md, Remove a machine)", node)
+	return refused("%s is still on the list, so it would join again: first take it from the list on all other nodes (docs/nodes.md, Remove a machine, or replace it at another address)", node)
 }
 
 // openRemoval returns the oldest request to remove a node.

@@ -107,7 +107,7 @@ func (c Command) sayMachineUpdate(saved, d cloudconfig.Deployment, dir string) e
 	switch names := strings.Join(gone, ", "); {
 	case 2*len(gone) >= len(saved.Machines.Nodes):
 		c.Say("The list no longer has %s. Without these machines, the old members have no quorum.", names)
-		c.Say("If they are lost, the cluster needs one restore, before or after this update (docs/restore.md, Continue with the data of a member). " +
+		c.Say("If they are lost, the cluster needs one restore, before or after this update (docs/runbook.md, A majority is lost on static). " +
 			"If they still run, remove one after the other with 'sudo quorumd remove NAME', when the other machines have the new list.")
 		joins = ", and follow 'sudo quorumd status'"
 	case len(gone) > 0:
