@@ -127,3 +127,15 @@ func sectionLink(ref string) string {
 	m := section.FindStringSubmatch(ref)
 	return fmt.Sprintf("[%s](%s#%s)", m[2], strings.TrimPrefix(m[1], "docs/"), manual.Anchor(m[2]))
 }
+
+// TestEachSituationIsExplained checks each name that the status can print.
+func TestEachSituationIsExplained(t *testing.T) {
+	for _, p := range append(problem.All(), &problem.Problem{Name: problem.OnlyWarning, Runbook: "runbook"}) {
+		if _, found := FindSituation(strings.ToLower(p.Name), problem.AWS); !found && p.Runbook != "" {
+			t.Errorf("quorumd explain does not know %s", p.Name)
+		}
+	}
+	if e, _ := FindSituation("VotersLostData", problem.Static); !strings.Contains(e.Do, "(docs/runbook.md#a-majority-is-lost-on-static)") {
+		t.Errorf("got %q, want the section for static", e.Do)
+	}
+}

@@ -19,7 +19,8 @@ func (a *app) explainCommand() *cobra.Command {
 		Short: "Explain a reason or a warning, and what to do",
 		Long: `Explain what a reason or a warning means, and what an operator should do. Status, journal
 and metrics show a reason for every decision, even for a decision to wait. Without an
-argument, the command explains all reasons and warnings.
+argument, the command explains all reasons and warnings. For the name of a situation, from
+the line "runbook:" of the status, it names the section of the runbook.
 
 With --output catalog, the command writes a message catalog for systemd's journal.
 'journalctl -x' then shows the explanation below the agent's log lines. The packages
@@ -101,7 +102,11 @@ func (a *app) findEntries(words []string) ([]explain.Entry, error) {
 			}
 		}
 		if len(found) == n {
-			return nil, unknownReason(w, all)
+			e, isSituation := explain.FindSituation(w, a.quietConfig().Policy().Platform.Words)
+			if !isSituation {
+				return nil, unknownReason(w, all)
+			}
+			found = append(found, e)
 		}
 	}
 	return found, nil
