@@ -33,7 +33,8 @@ The new cluster has the same voters as the old one. If most of their machines ar
 --alone. This node then becomes the only member, and you add the others with 'kubeadm join'.
 
 If the data can lack writes of the chosen moment, the command still writes it, names these
-writes, and exits with 6.`,
+writes, and exits with 6. With --latest, it only warns of the last seconds, which no upload
+has had yet. To keep those, give the data directory of an intact member.`,
 		Example: `  quorumd kubeadm prepare --latest
   quorumd kubeadm prepare --time 10m
   quorumd kubeadm prepare --alone snapshot.db`,
@@ -94,14 +95,14 @@ func (a *app) prepareRestore(ctx context.Context, flags *controlPlaneFlags, o re
 	if len(p.LeftOut) > 0 {
 		a.ui.say("The new cluster leaves out %s. Never start etcd there with its old data.", clean(controlplane.Names(p.LeftOut)))
 	}
+	if len(p.Members) > 1 && unread == nil {
+		a.ui.say("Copy that directory to the other nodes. It contains all Secrets.")
+	}
 	if wantsLatest := o.Moment != nil && o.Moment.Revision == 0 && o.Moment.Time.IsZero(); wantsLatest {
 		a.sayOwnData(ctx, node, p, choice, flags.dir)
 	}
 	if unread != nil {
 		return fmt.Errorf("%w\nBefore you prepare the restore again, run: %s", unread, p.RemoveCommand())
-	}
-	if len(p.Members) > 1 {
-		a.ui.say("Copy that directory to the other nodes. It contains all Secrets.")
 	}
 	return nil
 }
@@ -119,7 +120,7 @@ func (a *app) sayOwnData(ctx context.Context, node controlplane.Node, p controlp
 	if dir != controlplane.DefaultDir {
 		args = append(args, "--dir", dir)
 	}
-	a.ui.say("This node's member has revision %d. If its data is right, and you need the last writes, stop the control plane first, and then run: %s && %s",
+	a.ui.say("warning: this node's member has revision %d, and can have writes that the prepared data lacks. If its data is right, stop the control plane first, and then run: %s && %s",
 		own, clean(p.RemoveCommand()), clean(shell.Command("quorumd kubeadm prepare", args...)))
 }
 

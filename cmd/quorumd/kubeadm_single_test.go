@@ -73,6 +73,7 @@ func TestExplanationsFitOwner(t *testing.T) {
 	for word, want := range map[string]string{
 		"ClusterTooSmall": `defragment.*allow_small_clusters`,
 		"MemberJoining":   `etcdctl member remove ID`,
+		"NoVoterResponds": `run: quorumd docs runbook next-to-kubeadm$`,
 		"OutOfMemory":     `Raise a limit .*etcd.yaml.*the kubelet waits`,
 	} {
 		out, code := n.quorumd("explain", word)
@@ -127,8 +128,8 @@ func TestPrepareOffersOwnData(t *testing.T) {
 	dir := n.path("restore")
 	out, _ := n.quorumd("kubeadm", "prepare", "--latest", "--alone", "--dir", dir)
 	_, advised, found := strings.Cut(out, " && quorumd ")
-	if !found || n.hasPrepared(dir, "not uploaded") {
-		t.Fatalf("want the data of the backups, and a command for that of the member:\n%s", out)
+	if warns := strings.Contains(out, "warning: this node's member"); !found || !warns || n.hasPrepared(dir, "not uploaded") {
+		t.Fatalf("want the data of the backups, and a warning with a command for that of the member:\n%s", out)
 	}
 	n.must(os.RemoveAll(dir))
 	advised, _, _ = strings.Cut(advised, "\n")
