@@ -137,7 +137,7 @@ func (r *undeleteReport) finish(done restore.Undeleted, failure error) error {
 	r.list(r.Raced, "", "Another client has written or deleted these keys since the list was shown, so they were left as they are:")
 	if done.Unwatched != nil && done.Written > 0 {
 		r.ui.say("warning: the command cannot tell whether a client has created and deleted one of these keys while it ran (%v). "+
-			"Such a key now has the value from before that. To check, run quorumd backup history with the keys.", done.Unwatched)
+			"Such a key now has its restored value, although that client has deleted it. To check, run quorumd backup history with the keys.", done.Unwatched)
 	}
 	if failure == nil && done.Changed() > 0 {
 		r.ui.say("Keys that were read back as the command has left them: %d of %d.", done.ReadBack, done.Changed())
