@@ -38,7 +38,7 @@ var ownerTexts = map[string]struct{ meaning, do string }{
 	"VotersUnhealthy": {do: replaceByOwner},
 	"EtcdUnresponsive": {"This node's etcd accepts no requests, while the other members have a leader. The agent does not restart it. The kubelet does if etcd's liveness probe keeps failing.",
 		"Check the disk and the memory of this node. " + podsLog + "If etcd keeps hanging, restart it (docs/kubernetes.md, Restart etcd, or renew its certificates)."},
-	"QuorumLost": {do: "If the data of enough members still exists, for example on a machine that is off, bring it back. Otherwise restore a backup (docs/kubernetes.md, Restore a backup). " +
+	"QuorumLost": {do: "If the data of enough members still exists, for example on a machine that is off, bring it back. Otherwise restore the data directory of an intact member, or else a backup (docs/kubernetes.md, Restore a backup). " +
 		"Do not empty a data directory while etcd's manifest is in its place, because the kubelet can then start a new, empty cluster."},
 	"LowDiskSpace": {"etcd's file system has less free space than etcd's reserve, or the next backup would take some of the space that etcd or the kubelet needs. " +
 		"The kubelet evicts pods at its limits, by default below 15 % of free space or 5 % of free inodes. So the backups leave these limits free, and etcd's reserve above them. " +

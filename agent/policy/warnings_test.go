@@ -207,6 +207,8 @@ func TestRecoveredWarning(t *testing.T) {
 	abandoned.Terminated, abandoned.Abandoned = nil, recovery.Terminated
 	final := model.Recovery{Lost: recovery.Lost, Done: done, Snapshot: model.StoredSnapshot{Name: "final/1", Taken: done.Add(-24 * time.Hour), Final: true}}
 	copied := model.Recovery{Lost: recovery.Lost, Done: done, Snapshot: stored}
+	replayed := model.Recovery{Lost: stored.Cluster(), Terminated: []model.InstanceID{"i-04e16ae79898c1d24", "i-09344ed7e8b160801"}, Done: done, Snapshot: stored}
+	replayed.Snapshot.Log = model.LogPoint{Index: 200, Revision: 163, Time: stored.Taken.Add(29 * time.Second)}
 	for _, c := range []struct {
 		recovery *model.Recovery
 		after    time.Duration
@@ -216,6 +218,8 @@ func TestRecoveredWarning(t *testing.T) {
 		{&behind, time.Hour, "cluster c0ffee lost its quorum (terminated: i-b i-c); since 2026-11-24 12:00:00 UTC, cluster beef continues with the data of i-a up to log entry 7.81245; at least 6 later entries are missing"},
 		{&abandoned, time.Hour, "cluster c0ffee lost its quorum (abandoned: i-b i-c); since 2026-11-24 12:00:00 UTC, cluster beef continues with the data of i-a up to log entry 7.81245; later writes may be missing"},
 		{&copied, time.Hour, "since 2026-11-24 12:00:00 UTC, cluster beef continues with the backup " + stored.String() + " of cluster 9; all later writes are missing"},
+		{&replayed, time.Hour, "cluster 9 lost all members (terminated: i-04e16ae79898c1d24 i-09344ed7e8b160801); since 2026-11-24 12:00:00 UTC, cluster beef continues with the backup " +
+			replayed.Snapshot.String() + "; all later writes are missing"},
 		{&final, time.Hour, ""}, // nothing is missing
 		{&recovery, 8 * 24 * time.Hour, ""},
 		{&open, time.Hour, ""},
@@ -229,6 +233,9 @@ func TestRecoveredWarning(t *testing.T) {
 		for _, w := range d.Warnings {
 			if w.Name == model.WarnRecovered {
 				got += w.Detail
+				if short := w.Cause.Fit(120); strings.Contains(short, "its log") != (c.recovery == &replayed) {
+					t.Errorf("got the short line %q, want the log in it exactly if one was replayed", short)
+				}
 			}
 		}
 		if got != c.want {

@@ -26,7 +26,7 @@ var NoRoomNextToKubelet = LowDiskSpace.or("no more backups fit into {text}, beca
 
 // ownerRestores replaces the advice to move damaged files away. The kubelet would then start etcd without data, and
 // the first node's manifest would found an empty cluster.
-var ownerRestores = decide("Leave etcd's files in place. Start the other members if there are any. If they cannot form a quorum, restore a backup, with the steps in", explain+"QuorumLost")
+var ownerRestores = decide("Leave etcd's files in place. Start the other members if there are any. If they cannot form a quorum, restore the newest data, with the steps in", explain+"QuorumLost")
 
 // ownerMust gives a problem from toStart the words for an owner.
 func (p *Problem) ownerMust(do say.Phrase) *Problem {

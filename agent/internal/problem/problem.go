@@ -124,6 +124,7 @@ const (
 	firstSteps     = "runbook"
 	noLeader       = "no-leader"
 	majorityLost   = "a-majority-is-lost"
+	recovered      = "after-a-recovery"
 	allLost        = "all-nodes-are-lost"
 	databaseFull   = "the-database-is-full"
 	wrongData      = "a-member-has-wrong-data"

@@ -49,7 +49,7 @@ const unknownVoter = "The voter at {name} belongs to no known node"
 // Most voters are lost.
 var (
 	QuorumLost = situation("QuorumLost", "", majorityLost, "{text}", decide("Bring a lost machine back, or let the agents continue with the data that is left", explain+"QuorumLost").
-			onStatic(decide("Bring back the data of a lost node, or restore a snapshot, with the steps in", explain+"QuorumLost")))
+			onStatic(decide("Bring back the data of a lost node, or continue with the data that is left, with the steps in", explain+"QuorumLost")))
 	VotersLostData = situation("VotersLostData", "QuorumLost", majorityLost, "the data of {nodes} is lost, so too few voters are left for a quorum", QuorumLost.Step)
 	NeverHadLeader = situation("NeverHadLeader", "", majorityLost, "{text}",
 		decide("{This node} has never seen a leader. If no client has ever written to this group, terminate {this instance}, and start again (docs/production.md, If etcd does not form)", ""))
@@ -74,12 +74,12 @@ var (
 	ReplaceLostTag   = decide("If the cluster in the tag is lost, continue with the data of {this node}. Correct the tag", given)
 	ReplaceCopiedTag = decide("If this data is the group's own, the tag was copied. Correct the tag", given)
 
-	Recovered = warning("Recovered", 0, majorityLost, lostQuorum+"the data of {node}[ up to log entry {name2}]; later writes may be missing", none).
-			explained("The old cluster permanently lost its quorum. A new cluster continues with the data of this node, or with a backup that this node restored. The warning stays for a week.", "Run `quorumd status`, which shows where the data ends. If the cluster continues with its final backup, nothing is missing. Otherwise check the last writes of your applications, and repeat those that are missing. The old data is in `/var/lib/etcd.archive`.")
+	Recovered = warning("Recovered", 0, recovered, lostQuorum+"the data of {node}[ up to log entry {name2}]; later writes may be missing", none).
+			explained("The old cluster permanently lost its quorum. A new cluster continues with the data of this node, or with a backup that this node restored. The warning stays for a week.", "Run `quorumd status`, which shows where the data ends. If the cluster continues with its final backup, nothing is missing. Otherwise check the last writes of your applications, and repeat those that are missing. A node that had data of the old cluster keeps it in `/var/lib/etcd.archive`.")
 	EntriesMissing = Recovered.or(lostQuorum+"the data of {node}[ up to log entry {name2}]; at least {count} later entries are missing", none)
-	BackupWasNewer = Recovered.or(lostQuorum+"the backup[ {name2}][, which was newer than the data of the remaining members]"+laterMissing, none)
-	OnlyBackupLeft = Recovered.or("<cluster {id} lost all members[ ({name})]; >"+continues+"the backup[ {name2}]"+laterMissing, none)
-	BackupOfOther  = Recovered.or(continues+"the backup[ {name2}] of cluster {id3}[ ({name})]"+laterMissing, none)
+	BackupWasNewer = Recovered.or(lostQuorum+"{text}[, which was newer than the data of the remaining members]"+laterMissing, none)
+	OnlyBackupLeft = Recovered.or("<cluster {id} lost all members[ ({name})]; >"+continues+"{text}"+laterMissing, none)
+	BackupOfOther  = Recovered.or(continues+"{text} of cluster {id3}[ ({name})]"+laterMissing, none)
 	FinalRestored  = Recovered.or("<cluster {id} ended; >"+continues+"its final backup[ {name2}], which contains all writes", none)
 	Abandoned      = warning("Abandoned", Outage, majorityLost, "clients may still write to the old cluster {id}, and these writes are lost", decide("Terminate its instances as soon as EC2 can do that", given)).
 			explained("The cluster was recovered with `quorumd recover --abandon`. The abandoned instances may still run members of the old cluster. If clients write to them, these writes are lost.", "Make sure that no client reaches these instances. Terminate them as soon as EC2 can do that, with the command that `quorumd status` shows. If an instance returns before that, its node archives the old data and joins the new cluster.")
@@ -89,6 +89,12 @@ const (
 	continues    = "[since {time} UTC, ]cluster {id2} continues with "
 	lostQuorum   = "<cluster {id} lost its quorum[ ({name})]; >" + continues
 	laterMissing = "; all later writes are missing"
+)
+
+// These are the {text} of a recovery from a backup. A short line keeps the log, because the loss would otherwise seem larger.
+const (
+	TheBackup    say.Phrase = "the backup[ {name}]"
+	BackupAndLog say.Phrase = TheBackup + " and[ {name2} of] its log[, up to {name3}]"
 )
 
 // NotInEC2 follows the id of an instance that the group's tag lists, but EC2 does not know.

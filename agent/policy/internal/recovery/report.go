@@ -75,5 +75,15 @@ func report(p *know.Pass, r *model.Recovery) say.Text {
 		source = r.End.String()
 	}
 	return found.Cause.With(say.ID(r.Lost), say.ID(p.Record().Cluster), say.ID(of), say.Name(strings.Trim(r.WithoutText(), " ()")), say.Name(source),
-		say.Time(r.Done), say.Node(p.View.Self.Instance), say.Count(int64(r.Missing())))
+		say.Time(r.Done), say.Node(p.View.Self.Instance), say.Count(int64(r.Missing())), restored(r.Snapshot))
+}
+
+// restored names a backup, and what its log adds.
+func restored(s model.StoredSnapshot) say.Text {
+	if s.Log.Index == 0 {
+		return problem.TheBackup.With(say.Name(s.String()))
+	}
+	alone := s
+	alone.Log = model.LogPoint{}
+	return problem.BackupAndLog.With(say.Name(alone.String()), say.Name(s.Until().Sub(s.Taken).Round(time.Second).String()), say.Name(s.Log.String()))
 }
