@@ -216,7 +216,8 @@ func (c *connection) usage() Usage {
 	return u
 }
 
-// busiest takes turns between the most traffic and the most connections, and sorts its rows by traffic.
+// busiest takes turns between the most traffic and the most connections, and sorts its rows by traffic. quorumd
+// comes last, because its reads of the metrics can be more than all that a client gets through a slow etcd.
 func busiest(all []Client) (rows, rest []Client) {
 	byTraffic := func(a, b Client) int {
 		return cmp.Or(cmp.Compare(b.Watched.sum(), a.Watched.sum()), cmp.Compare(b.Total.sum(), a.Total.sum()),
@@ -234,6 +235,7 @@ func busiest(all []Client) (rows, rest []Client) {
 		}
 		rows, all = append(rows, all[0]), all[1:]
 	}
-	slices.SortFunc(rows, byTraffic)
+	last := map[Role]int{RoleQuorumd: 1}
+	slices.SortFunc(rows, func(a, b Client) int { return cmp.Or(last[a.Role]-last[b.Role], byTraffic(a, b)) })
 	return rows, all
 }

@@ -153,7 +153,8 @@ func TestOtherNetworkNamespace(t *testing.T) {
 	}
 }
 
-// TestRolesAndRows checks that a client with many idle connections gets a row next to those with traffic.
+// TestRolesAndRows checks that a client with many idle connections gets a row next to those with traffic, and that
+// quorumd is never the first suspect.
 func TestRolesAndRows(t *testing.T) {
 	w := &watch{Member: Member{PID: 7}, connections: map[uint64]*connection{}}
 	add := func(address string, p process, sent int64) {
@@ -175,7 +176,7 @@ func TestRolesAndRows(t *testing.T) {
 	for _, c := range all.Rows {
 		got = append(got, fmt.Sprint(c.Address, " ", c.Role))
 	}
-	if diff := cmp.Diff([]string{"127.0.0.1 quorumd", "127.0.0.1 gateway", "192.0.2.1 member", "2001:db8::1 remote", "192.0.2.5 remote"}, got); diff != "" {
+	if diff := cmp.Diff([]string{"127.0.0.1 gateway", "192.0.2.1 member", "2001:db8::1 remote", "192.0.2.5 remote", "127.0.0.1 quorumd"}, got); diff != "" {
 		t.Error(diff)
 	}
 	wantEqual(t, "all, and other clients", []int64{all.Connections, int64(all.Others), all.Other.Total.Sent}, []int64{15, 2, 900})
