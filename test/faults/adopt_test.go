@@ -59,7 +59,7 @@ func (w *world) adoptAll(log string) []*processhosts.Host {
 		must(h.Machine().StartUnit(processhosts.AgentUnit))
 	}
 	for _, h := range all {
-		must(w.await("the member of "+h.ID+" to be adopted", func() error { return w.checkAdopted(h) }))
+		must(w.await("the member of "+h.ID+" to be adopted", func() error { return w.checkAdopted(h, all...) }))
 	}
 	must(sameProcesses(pids, w.processes(processhosts.EtcdUnit)))
 	return all
@@ -118,14 +118,24 @@ func (w *world) installByHand(h *processhosts.Host, name, data, wal string) erro
 
 // checkAdopted returns nil if the agent of host h has adopted the member on this host, and has
 // saved the host's instance id in etcd. Without the instance id, other agents cannot remove the
-// member after the machine is lost.
-func (w *world) checkAdopted(h *processhosts.Host) error {
+// member after the machine is lost. The agent must also have read the ids of the others, because it
+// cannot do that without a quorum.
+func (w *world) checkAdopted(h *processhosts.Host, others ...*processhosts.Host) error {
 	s, err := w.Status(w.ctx, h.ID)
 	if err != nil {
 		return err
 	}
 	if s.Members == nil || !s.Record.Adopted || s.Etcd.DataDir != filepath.Join(h.Dir, "etcd2") {
 		return fmt.Errorf("the agent has not adopted the member: it reports adopted=%t, the data directory %s, and the reason %s for the concern join", s.Record.Adopted, s.Etcd.DataDir, s.Reason("join"))
+	}
+	known := map[string]bool{}
+	for _, m := range s.Members.List {
+		known[m.Instance] = true
+	}
+	for _, other := range others {
+		if !known[other.ID] {
+			return fmt.Errorf("the agent does not know the member of %s yet", other.ID)
+		}
 	}
 	for _, m := range s.Members.List {
 		if m.ID == s.Record.Member && m.Instance == h.ID {

@@ -99,7 +99,7 @@ func secondRepair(w *world) error {
 	must(bad.Machine().StopUnit(w.ctx, processhosts.AgentUnit)) // the limit must survive this
 	w.changeValue(bad, wrongValue)
 	must(bad.Machine().StartUnit(processhosts.AgentUnit))
-	must(w.awaitAdvice(bad, `etcd`))
+	must(w.awaitAdvice(bad, `etcd (OK|DEGRADED|AT RISK)`)) // an agent that still starts says UNKNOWN
 	w.exits(5, bad, "verify")
 	for _, h := range w.Hosts() {
 		must(w.awaitAdvice(h, `\n.*Replace its disk.*terminate-instance-in-auto-scaling-group.*`+bad.ID))
