@@ -62,27 +62,38 @@ func (w *world) repeat(n int, call func(ctx context.Context, worker int)) (stop 
 	return func() { cancel(); all.Wait() }
 }
 
-// culprit connects to a follower, so that the advice must find its node.
+// learnsUsual is how long an agent must see a calm etcd, so that a later load does not count as the usual one.
+const learnsUsual = 25 * time.Second
+
+// culprit connects to a follower, so that the advice must find its node. In a new fleet, it first lets the agents
+// see the usual load, so that each scenario also works alone.
 func (w *world) culprit() (*processhosts.Host, *clientv3.Client) {
+	if !w.knowsUsual {
+		must(fleetcheck.StaysTrue(w.ctx, learnsUsual, w.noWarning))
+		w.knowsUsual = true
+	}
 	followers, _ := w.followers()
 	h := w.Host(followers[len(followers)-1])
 	return h, get(w.Client(h.ClientURL()))
 }
 
-// awaitSlowWrites confirms from outside that a load hurts.
-func (w *world) awaitSlowWrites(client *clientv3.Client, key string) {
-	must(w.await("the load to slow the writes", func() error {
-		var took []time.Duration
-		for range 3 {
-			began := time.Now()
-			_, _ = client.Put(w.ctx, key, "") // a write that fails is slow, too
-			took = append(took, time.Since(began))
-		}
-		if slices.Min(took) < 2*model.SlowRequest {
-			return fmt.Errorf("writes take %v", took)
-		}
-		return nil
-	}))
+// slowWrites confirms from outside that a load hurts. It has its own connection, because a write would otherwise
+// only wait behind the load's responses. A write takes twice as long as an agent's read, and the rest is a margin.
+func (w *world) slowWrites(h *processhosts.Host) error {
+	client := get(w.Client(h.ClientURL()))
+	defer client.Close()
+	var took []time.Duration
+	for range 10 {
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(w.ctx, time.Second)
+		_, _ = client.Put(ctx, tenant+"probe", "") // a write that fails is slow, too
+		cancel()
+		took = append(took, time.Since(began))
+	}
+	if slices.Min(took) < 4*model.SlowRequest {
+		return fmt.Errorf("writes take %v", took)
+	}
+	return nil
 }
 
 // awaitLines waits until the first two lines match a pattern on each node, and shows them.
@@ -143,9 +154,23 @@ type topResult struct {
 		Leases                struct{ Count int }
 	}
 	Clients struct {
-		Rows []struct{ Process string }
+		Rows []topClient
 	}
 }
+
+type topClient struct {
+	Process string
+	Watched struct {
+		Sent     int `json:"sent_bytes"`
+		Received int `json:"received_bytes"`
+	}
+}
+
+func (c topClient) isTest() bool { return c.Process == "faults.test" }
+
+// stoodStill reports whether the load has had less traffic than a few dozen requests. Its row is then true, but
+// cannot be the first.
+func (c topClient) stoodStill() bool { return c.isTest() && c.Watched.Sent+c.Watched.Received < 5000 }
 
 type topRow struct {
 	Name         string
@@ -161,8 +186,15 @@ func (w *world) top(h *processhosts.Host) (r topResult) {
 // blames waits for the advice to run quorumd top on a host, which must then show this process first.
 func (w *world) blames(h *processhosts.Host, load string) topResult {
 	w.awaitLines(`is slow.*` + load + `.*\n.*run on ` + h.ID + `: quorumd top$`)
-	r := w.top(h)
-	if rows := r.Clients.Rows; len(rows) == 0 || rows[0].Process != "faults.test" {
+	var r topResult
+	must(w.await("etcd to serve the load while quorumd top watches", func() error {
+		r = w.top(h)
+		if slices.ContainsFunc(r.Clients.Rows, topClient.stoodStill) {
+			return fmt.Errorf("it shows %+v", r.Clients.Rows)
+		}
+		return nil
+	}))
+	if rows := r.Clients.Rows; len(rows) == 0 || !rows[0].isTest() {
 		must(fmt.Errorf("quorumd top shows the clients %+v, want this test first", rows))
 	}
 	return r
@@ -172,7 +204,6 @@ func harmlessLoad(w *world) error {
 	_, client := w.culprit()
 	defer client.Close()
 	// Both loads are ten times the usual one. Only the short one makes etcd slow.
-	must(fleetcheck.StaysTrue(w.ctx, 20*time.Second, w.noWarning))
 	stop := w.repeat(2000, func(ctx context.Context, n int) { _, _ = client.Put(ctx, fmt.Sprint(tenant, "bulk/", n), "value") })
 	err := fleetcheck.StaysTrue(w.ctx, 15*time.Second, w.noWarning)
 	stop()
@@ -191,9 +222,25 @@ func largeReads(w *world) error {
 	for n := range 100 {
 		get(client.Put(w.ctx, fmt.Sprint(tenant, "large/", n), strings.Repeat("x", 100<<10)))
 	}
-	stop := w.repeat(32, func(ctx context.Context, _ int) { _, _ = client.Get(ctx, tenant+"large/", clientv3.WithPrefix()) })
+	var stops []func()
+	stop := func() {
+		for _, stop := range stops {
+			stop()
+		}
+	}
 	defer stop()
-	w.awaitSlowWrites(client, tenant+"probe")
+	// A fast machine needs more readers. Each has a connection of its own, whose flow control would otherwise protect etcd.
+	addReader := func() {
+		reader := get(w.Client(h.ClientURL()))
+		stop := w.repeat(2, func(ctx context.Context, _ int) { _, _ = reader.Get(ctx, tenant+"large/", clientv3.WithPrefix()) })
+		stops = append(stops, func() { stop(); reader.Close() })
+	}
+	must(w.await("the load to slow the writes", func() error {
+		for range min(4, 48-len(stops)) {
+			addReader()
+		}
+		return w.slowWrites(h)
+	}))
 	w.blames(h, `clients read \d+ MB a second`)
 	stop()
 	return w.awaitNothingToDo()
@@ -261,7 +308,7 @@ func floodOfWrites(w *world) error {
 	defer client.Close()
 	stop := w.repeat(2000, func(ctx context.Context, n int) { _, _ = client.Put(ctx, fmt.Sprint(tenant, "flood/", n), "value") })
 	defer stop()
-	w.awaitSlowWrites(client, tenant+"probe")
+	must(w.await("the load to slow the writes", func() error { return w.slowWrites(h) }))
 	if rows := w.blames(h, `clients write \d+ keys a second`).Data.Recent.Rows; len(rows) == 0 || !strings.HasPrefix(rows[0].Name, tenant+"flood/") {
 		return fmt.Errorf("quorumd top shows the recent writes %+v, want the flood first", rows)
 	}

@@ -27,6 +27,7 @@ type world struct {
 	pause         time.Duration      // time between two writes
 	checked       int                // how many writes of the current writer were read back
 	checkedBefore int                // how many writes of the earlier writers were read back
+	knowsUsual    bool               // the agents have seen the usual load; see culprit
 
 	// The following fields belong to the current scenario.
 	ctx            context.Context
