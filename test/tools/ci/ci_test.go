@@ -176,6 +176,17 @@ func TestLapseNeedsOverload(t *testing.T) {
 	}
 }
 
+// TestWrongIsShownAtOnce reads the output of tests that never end.
+func TestWrongIsShownAtOnce(t *testing.T) {
+	const events = `{"Action":"output","Package":"p","Test":"TestA/slow","Output":"    a_test.go:1: result: late\n"}
+{"Action":"output","Package":"p","Test":"TestA/loses","Output":"    a_test.go:1: result: wrong\n"}`
+	var shown []testID
+	parse(part{}, strings.NewReader(events), func(id testID) { shown = append(shown, id) })
+	if want := (testID{"p", "TestA/loses"}); len(shown) != 1 || shown[0] != want {
+		t.Errorf("got %v, want only %v", shown, want)
+	}
+}
+
 // TestCrashIsShown checks that a run prints why the process of a package has ended in the middle of a test.
 func TestCrashIsShown(t *testing.T) {
 	project(t)

@@ -89,6 +89,11 @@ func (r *runner) runAll(ctx context.Context) {
 	}
 }
 
+// warn lets a developer end a long run early. Go reports the failure of a subtest only when its whole test has ended.
+func (r *runner) warn(wrong testID) {
+	r.say("this run will fail, because of a wrong result: %s", wrong)
+}
+
 // runPart runs one part and prints its failures. If the channel raise is not nil, the part has the
 // lowest priority until that channel is closed.
 func (r *runner) runPart(ctx context.Context, p part, raise <-chan struct{}) {
@@ -97,7 +102,7 @@ func (r *runner) runPart(ctx context.Context, p part, raise <-chan struct{}) {
 	}
 	r.say("%s ...", p.name)
 	began := time.Now()
-	out, used := p.run(ctx, raise, r.env(), filepath.Join(r.plan.logs(), p.name+".log"))
+	out, used := p.run(ctx, raise, r.env(), filepath.Join(r.plan.logs(), p.name+".log"), r.warn)
 	for _, f := range out.failures {
 		f.load, f.overloaded = r.load.explain(f)
 		r.say("%s: %s\n%s", f.kind, f, f.output)
@@ -127,7 +132,7 @@ func (r *runner) repeat(ctx context.Context, f *failure) {
 		alone := f.part
 		// If a variable has several values, make uses the last one.
 		alone.vars = append(slices.Clone(alone.vars), "PACKAGES="+f.pkg, "RUN="+strings.ReplaceAll(f.pattern(), "$", "$$"))
-		out, _ := alone.run(ctx, nil, r.env(), filepath.Join(r.plan.logs(), alone.name+".repeated.log"))
+		out, _ := alone.run(ctx, nil, r.env(), filepath.Join(r.plan.logs(), alone.name+".repeated.log"), r.warn)
 		f.passed = len(out.failures) == 0 && out.passed[f.testID]
 		for _, again := range out.failures {
 			f.kind = max(f.kind, again.kind)
