@@ -238,7 +238,7 @@ func (s staticStep) emptyDisks() {
 	for _, m := range s.members()[1:] {
 		m.run("rm -rf /srv/etcd/* /var/lib/quorumd; systemctl start quorumd")
 	}
-	lost := "the data of etcd[12], etcd[12] is lost.*restore a snapshot"
+	lost := "the data of etcd[12], etcd[12] is lost.*continue with the data that is left"
 	s.awaitAdvice(s.a.Host, model.CmdExplain, lost)
 	s.expect(s.follow(s.b.Host, model.CmdExplain, lost), "restore")
 
