@@ -18,6 +18,8 @@ import (
 const (
 	diskEvery    = 14 * time.Second
 	connectEvery = 29 * time.Second
+	// dirsEvery limits how long the defaults stay if systemd has not given etcd's settings in time.
+	dirsEvery = 10 * time.Minute
 	// connectWithin is the default of etcdctl's --dial-timeout.
 	connectWithin = 2 * time.Second
 	// checkWait is how long a sample waits for a check. The next sample gets a later result.
@@ -33,10 +35,7 @@ type Sampler struct {
 	exits   exitReader
 	ports   portChecker
 
-	findDirs unblock.Call[reserve.Guard]
-	dirs     reserve.Guard
-	dirsOf   int // the process for which dirs was found
-
+	dirs      dirsFinder
 	checkDisk unblock.Call[datadir.DiskCheck]
 	disk      datadir.DiskCheck
 
@@ -62,18 +61,12 @@ func (r *Sampler) Sample(ctx context.Context, v *model.View) vitals.Sample {
 }
 
 func (r *Sampler) addDisk(ctx context.Context, s *vitals.Sample, pid int, serves bool) {
-	if !serves || pid != r.dirsOf || r.dirs.Data == "" {
-		r.dirsOf = pid
-		r.findDirs.Start(func() reserve.Guard {
-			ctx, cancel := context.WithTimeout(ctx, etcdunit.SystemdTimeout)
-			defer cancel()
-			dirs, _ := r.Unit.Dirs().Find(ctx) // without a result, the last directories stay
-			return r.Unit.Dirs().GuardFor(ctx, dirs)
-		})
-	}
-	if dirs, _ := r.findDirs.Result(checkWait); dirs.Data != "" {
-		r.dirs = dirs
-	}
+	dirs := r.dirs.of(pid, serves, func() reserve.Guard {
+		ctx, cancel := context.WithTimeout(ctx, etcdunit.SystemdTimeout)
+		defer cancel()
+		dirs, _ := r.Unit.Dirs().Find(ctx) // without a result, the last directories stay
+		return r.Unit.Dirs().GuardFor(ctx, dirs)
+	})
 	take := func(wait time.Duration) {
 		if check, ok := r.checkDisk.Result(wait); ok {
 			r.disk, s.OwnSync = check, check.Sync
@@ -82,11 +75,30 @@ func (r *Sampler) addDisk(ctx context.Context, s *vitals.Sample, pid int, serves
 	take(0)
 	s.HungFor = r.checkDisk.RunsFor()
 	well := serves && !r.disk.Write.Fails() && r.disk.Sync.Value <= model.SlowSync
-	if dirs := r.dirs; dirs.Data != "" && (!well || r.checkDisk.Due(diskEvery)) {
+	if dirs.Data != "" && (!well || r.checkDisk.Due(diskEvery)) {
 		r.checkDisk.Start(func() datadir.DiskCheck { return checkDisks(dirs) })
 		take(checkWait)
 	}
 	s.Disk = r.disk.DiskSigns
+}
+
+// dirsFinder keeps etcd's directories and the settings of their reserve, because reading them is expensive.
+type dirsFinder struct {
+	call  unblock.Call[reserve.Guard]
+	found reserve.Guard
+	pid   int // etcd's process when the last call began
+}
+
+// of returns the last result of find, and calls it again unless that call began while this process ran.
+func (d *dirsFinder) of(pid int, serves bool, find func() reserve.Guard) reserve.Guard {
+	isCurrent := serves && pid == d.pid && d.found.Data != "" && !d.call.Due(dirsEvery)
+	if !isCurrent && d.call.Start(find) {
+		d.pid = pid
+	}
+	if dirs, _ := d.call.Result(checkWait); dirs.Data != "" {
+		d.found = dirs
+	}
+	return d.found
 }
 
 // checkDisks measures the file systems of etcd's directories. It does not return on a disk that hangs.

@@ -4,11 +4,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/internal/vitals"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/reserve"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -28,6 +30,34 @@ func TestExitBySystemd(t *testing.T) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}
+}
+
+// TestDirsOfNewProcess lets etcd start with new settings while a slow systemd still answers with the old ones.
+func TestDirsOfNewProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var d dirsFinder
+		calls := 0
+		sample := func(pid int, maxWALs string) string {
+			defer time.Sleep(5 * time.Second)
+			return d.of(pid, pid != 0, func() reserve.Guard {
+				calls++
+				time.Sleep(time.Second)
+				return reserve.Guard{Data: "/data", MaxWALs: maxWALs}
+			}).MaxWALs
+		}
+		sample(0, "")
+		for range 4 {
+			sample(7, "1")
+		}
+		if got := sample(7, "1"); got != "1" || calls != 2 {
+			t.Errorf("got max-wals %q after %d calls, want the new value after one further call", got, calls)
+		}
+		time.Sleep(dirsEvery)
+		sample(7, "2")
+		if got := sample(7, "2"); got != "2" {
+			t.Errorf("got max-wals %q, want a new read after %s", got, dirsEvery)
+		}
+	})
 }
 
 func TestMemoryKills(t *testing.T) {
