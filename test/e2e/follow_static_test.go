@@ -150,6 +150,7 @@ func (s staticStep) newBoard() {
 
 func (s staticStep) unitFails() {
 	const dropIn = "/etc/systemd/system/etcd.service.d/wrong.conf"
+	s.c.awaitServed() // the earlier steps restart this etcd, and the agent can name a change only against a start that has served
 	s.c.run(`mkdir -p /etc/systemd/system/etcd.service.d; printf '[Service]\nEnvironment=ETCD_HEARTBEAT_INTERVAL=often\n' >` + dropIn)
 	s.c.run("systemctl daemon-reload; systemctl restart etcd || true")
 	// Wait for the advice that lasts. Another one is shown only until the unit has failed several times.

@@ -12,9 +12,11 @@ import (
 // awaitServed waits until each agent has saved what serves.
 func (s *staticCluster) awaitServed() {
 	for _, m := range s.all {
-		m.await(`grep -q '"served"' /var/lib/quorumd/served.json`)
+		m.awaitServed()
 	}
 }
+
+func (m *plainMachine) awaitServed() { m.await(`grep -q '"served"' /var/lib/quorumd/served.json`) }
 
 // cutPower switches all machines off, and on again.
 func (s *staticCluster) cutPower() {
