@@ -80,7 +80,7 @@ func withReportedBackups(saved record.OtherBackups, v model.View) record.OtherBa
 }
 
 // MissingBackup describes the newest backup of another node if this node lacks it, has no later one without a mark,
-// and has no log that ends after it. Otherwise it returns "". It needs no running agent.
+// and has no complete log that ends after it. Otherwise it returns "". It needs no running agent.
 func MissingBackup(ctx context.Context, cfg config.Config) string {
 	return MissingBackupAbove(ctx, cfg, 0)
 }
@@ -133,5 +133,8 @@ func canReplace(ctx context.Context, c config.Backup, theirs model.NamedBackup) 
 	}
 	spans, _ := replay.Spans(ctx, store, theirs.Cluster) // a log that cannot be read replaces nothing
 	// The snapshot can have a few more revisions than its name says, so the log must also end later.
-	return slices.ContainsFunc(spans, func(s replay.Span) bool { return s.ToRevision >= revision && s.To.After(theirs.Time) }), nil
+	endsLater := func(s replay.Span) bool {
+		return s.ToRevision >= revision && s.To.After(theirs.Time) && s.ReachesEnd(ctx, store)
+	}
+	return slices.ContainsFunc(spans, endsLater), nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"errors"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -78,6 +79,24 @@ func TestMissingBackup(t *testing.T) {
 	want("this node's log ends after the backup", record.OtherBackups{"b": made(at9, time.Second)}, "")
 	want("the log ends at its revision, but earlier", record.OtherBackups{"b": made(at20, time.Hour)}, "b has a newer backup")
 	want("the log ends later by the clock, but at a lower revision", record.OtherBackups{"b": made(at21, time.Second)}, "b has a newer backup")
+	segments := func() (names []string) {
+		check(filepath.WalkDir(filepath.Join(dir, "log"), func(name string, _ fs.DirEntry, err error) error {
+			if strings.HasSuffix(name, ".zst") {
+				names = append(names, name)
+			}
+			return err
+		}))
+		return names
+	}
+	for index := uint64(7); index <= 8; index++ {
+		_, err = log.Add(logentry.Entry{Index: index, Term: 2, Revision: 20, Read: own.Time.Add(time.Minute)})
+		check(errors.Join(err, log.Flush(t.Context())))
+	}
+	middle, aside := segments()[1], filepath.Join(t.TempDir(), "segment")
+	check(os.Rename(middle, aside))
+	want("the log ends after the backup, but lacks a segment", record.OtherBackups{"b": made(at9, time.Second)}, "b has a newer backup")
+	check(os.Rename(aside, middle))
+	want("the segment is back", record.OtherBackups{"b": made(at9, time.Second)}, "")
 	own.Mark = backup.MarkWrong
 	check(store.Publish(t.Context(), own))
 	want("this node's later backup is marked", record.OtherBackups{"b": made("older", -time.Second)}, "b has a newer backup")

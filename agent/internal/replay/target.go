@@ -31,6 +31,12 @@ func (s Span) String() string {
 	return fmt.Sprintf("revisions %d to %d, from %s to %s", s.FromRevision, s.ToRevision, s.From.Format(time.RFC3339), s.To.Format(time.RFC3339))
 }
 
+// ReachesEnd reports whether the store has all segments between the newest snapshot of a span and its end.
+func (s Span) ReachesEnd(ctx context.Context, store *backup.Store) bool {
+	stock, err := store.CheckLog(s.log).Newest(ctx, s.log.Mark)
+	return err == nil && stock.Restorable()
+}
+
 // readDelay is more than the usual time between a write and the moment at which an agent reads its entry.
 const readDelay = 2 * time.Second
 
