@@ -176,14 +176,19 @@ func TestLapseNeedsOverload(t *testing.T) {
 	}
 }
 
-// TestWrongIsShownAtOnce reads the output of tests that never end.
-func TestWrongIsShownAtOnce(t *testing.T) {
+// TestFinalFailureIsShownAtOnce reads the output of tests that never end. The machine is overloaded only in second 35.
+func TestFinalFailureIsShownAtOnce(t *testing.T) {
 	const events = `{"Action":"output","Package":"p","Test":"TestA/slow","Output":"    a_test.go:1: result: late\n"}
+{"Action":"output","Package":"p","Test":"TestA/lapses","Output":"    a_test.go:1: result: lapse 1970-01-01T00:00:10Z/1970-01-01T00:00:20Z\n"}
+{"Action":"output","Package":"p","Test":"TestA/starves","Output":"    a_test.go:1: result: lapse 1970-01-01T00:00:30Z/1970-01-01T00:00:40Z\n"}
 {"Action":"output","Package":"p","Test":"TestA/loses","Output":"    a_test.go:1: result: wrong\n"}`
-	var shown []testID
-	parse(part{}, strings.NewReader(events), func(id testID) { shown = append(shown, id) })
-	if want := (testID{"p", "TestA/loses"}); len(shown) != 1 || shown[0] != want {
-		t.Errorf("got %v, want only %v", shown, want)
+	var out strings.Builder
+	r := &runner{out: &out}
+	r.load.samples = []sample{{at: time.Unix(15, 0), queue: 4}, {at: time.Unix(35, 0), queue: 15}}
+	parse(part{}, strings.NewReader(events), r.warn)
+	want := regexp.MustCompile(`^.*a lapse without an overload \(4.0 threads.*: p TestA/lapses\n.*a wrong result: p TestA/loses\n$`)
+	if !want.MatchString(out.String()) {
+		t.Errorf("got %q, want %s", &out, want)
 	}
 }
 

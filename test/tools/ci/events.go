@@ -77,8 +77,8 @@ type output struct {
 
 // run calls make for the part, and saves the output in logFile. It returns the test
 // results, and the CPU time of make and its child processes. If the channel raise is not nil, the
-// part has the lowest priority until that channel is closed. It calls warn as soon as a test reports a wrong result.
-func (p part) run(ctx context.Context, raise <-chan struct{}, env []string, logFile string, warn func(testID)) (out output, used time.Duration) {
+// part has the lowest priority until that channel is closed. It calls warn as soon as a test reports the kind of a failure.
+func (p part) run(ctx context.Context, raise <-chan struct{}, env []string, logFile string, warn func(*failure)) (out output, used time.Duration) {
 	// -count=1 turns off Go's cache of test results. The cache does not notice a change in a program
 	// that a test builds or starts, so an earlier run on this machine could hide a failure.
 	argv := append([]string{"make", "-s", p.goal(), "TEST=go test -json -count=1"}, p.vars...)
@@ -159,7 +159,7 @@ var logged = regexp.MustCompile(`^\s+\w+\.go:\d+: `)
 
 // parse reads the test results of a part from the output of make. The result plain contains the
 // lines outside of tests, such as errors of the compiler.
-func parse(p part, from io.Reader, warn func(testID)) (out output, plain string) {
+func parse(p part, from io.Reader, warn func(*failure)) (out output, plain string) {
 	out.passed = map[testID]bool{}
 	tests := map[testID]*runningTest{}
 	var rest strings.Builder
@@ -173,8 +173,8 @@ func parse(p part, from io.Reader, warn func(testID)) (out output, plain string)
 			rest.WriteString(e.Output)
 		} else {
 			out.handleEvent(p, tests, e, rest.String())
-			if result.Read(e.Output) == result.Wrong {
-				warn(testID{e.Package, e.Test})
+			if kind := result.Read(e.Output); kind != 0 {
+				warn(&failure{testID: testID{e.Package, e.Test}, kind: kind, lapses: result.ReadSpans(e.Output)})
 			}
 		}
 		if err != nil { // there are no more lines

@@ -90,8 +90,15 @@ func (r *runner) runAll(ctx context.Context) {
 }
 
 // warn lets a developer end a long run early. Go reports the failure of a subtest only when its whole test has ended.
-func (r *runner) warn(wrong testID) {
-	r.say("this run will fail, because of a wrong result: %s", wrong)
+func (r *runner) warn(f *failure) {
+	f.load, f.overloaded = r.load.explain(f)
+	switch {
+	case f.tries() > 0:
+	case f.kind == result.Lapse:
+		r.say("this run will fail, because of a lapse without an overload (%s): %s", f.load, f)
+	default:
+		r.say("this run will fail, because of a wrong result: %s", f)
+	}
 }
 
 // runPart runs one part and prints its failures. If the channel raise is not nil, the part has the
