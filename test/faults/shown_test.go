@@ -295,38 +295,18 @@ func (s *watcher) reportedStates(ctx context.Context) map[string]peer.Cluster {
 	return reported
 }
 
-// observe reads the member list from each member. If this linearizable read succeeds, the member
-// serves clients.
+// observe probes each member.
 func (s *watcher) observe(ctx context.Context) truth {
 	type reply struct {
-		id     string
-		client *clientv3.Client
-		list   *clientv3.MemberListResponse
-		value  string // of preciousKey
+		id string
+		probed
 	}
 	replies := make(chan reply)
 	nodes := s.fleet.Hosts()
 	for _, h := range nodes {
 		client := s.clients[h.ID]
 		go func() {
-			var err error
-			if client == nil {
-				client, err = s.fleet.Client(h.ClientURL())
-			}
-			r := reply{id: h.ID, client: client}
-			if err == nil {
-				// The timeout begins after the login, which can take a second on a busy machine.
-				ctx, cancel := context.WithTimeout(ctx, time.Second)
-				defer cancel()
-				if r.list, err = client.MemberList(ctx); err == nil {
-					r.value, _ = precious(ctx, client) // an error only suspends the check
-				}
-			}
-			if err != nil && client != nil { // connect again later, because the certificates or the password may have changed
-				client.Close()
-				r.client, r.list = nil, nil
-			}
-			replies <- r
+			replies <- reply{h.ID, probeMember(ctx, client, func() (*clientv3.Client, error) { return s.fleet.Client(h.ClientURL()) })}
 		}()
 	}
 	serves, values := map[uint64]bool{}, map[string]bool{}

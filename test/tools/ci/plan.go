@@ -72,7 +72,7 @@ func gatePlan() plan {
 			{{name: "test", vars: []string{"PACKAGES=$(OTHERS)"}}, {name: "demo"}, histories, {name: "emulator-check"}},
 			{
 				{name: "e2e", vars: []string{"PACKAGES=./test/e2e", gateHosts}},
-				{name: "faults", vars: []string{"RUN=^Test(Faults|Judge|KillsAtEachAction)$$", "FLAGS=-core"}},
+				{name: "faults", vars: []string{"RUN=^Test(Faults|Judge|Probe|KillsAtEachAction)$$", "FLAGS=-core"}},
 				{name: "lab", target: "e2e", vars: []string{"PACKAGES=./test/world/systemdlab ./cloud-config"}},
 			},
 		},
