@@ -184,7 +184,7 @@ func expiredClient(w *world) error {
 	expired := time.Now().Add(-time.Hour)
 	must(errors.Join(h.CertifyAs(processhosts.ClientPair, expired), w.KillAgent(h.ID)))
 	path := filepath.Join(h.CertDir(), processhosts.ClientPair+".pem")
-	must(w.awaitLog(h, skip, `"cannot observe"`, `"fact":"members"`, path+" expired on "+expired.UTC().Format(time.DateTime)))
+	must(w.awaitLog(h, skip, `"cannot observe"`, `"fact":"members"`, path+" expired on "+expired.UTC().Format(time.DateOnly)))
 	must(w.awaitLog(h, skip, "CertificateExpiring", path))
 	must(w.takesNoAction(h, skip, members))
 	agents := w.processes(processhosts.AgentUnit)
