@@ -307,11 +307,38 @@ func TestUpdateOfDirectory(t *testing.T) {
 			t.Errorf("%s had the id %v, and has %v", address, attributes["id"], id)
 		}
 	}
-	nodes.check(t, "111", 0)
+	// The members are replaced once, because that release did not limit Docker's log.
+	was, is := before.userData(t), after.userData(t)
+	is.Systemd.Units = slices.DeleteFunc(is.Systemd.Units, func(u ignitionUnit) bool { return u.Name == "docker.service" })
+	if diff := cmp.Diff(was, is); diff != "" {
+		t.Errorf("the update has changed more of the user data than Docker's unit (-before +after):\n%s", diff)
+	}
+	nodes.check(t, "222", 1)
 	if id := c.group(t).Tags["quorumd:cluster-id"]; id != "a1" {
 		t.Errorf("the group's tag is %q, want a1", id)
 	}
 	r.checkNoChanges(t, "terraform -chdir=etcd plan")
+}
+
+// ignition has the parts of Flatcar's user data.
+type ignition struct {
+	Ignition, Storage json.RawMessage
+	Systemd           struct{ Units []ignitionUnit }
+}
+
+type ignitionUnit struct {
+	Name, Contents string
+	Enabled, Mask  bool
+	Dropins        []struct{ Name, Contents string }
+}
+
+// userData returns the user data of a directory without a module. It fails for a part that type ignition lacks.
+func (s state) userData(t *testing.T) (config ignition) {
+	t.Helper()
+	d := json.NewDecoder(base64.NewDecoder(base64.StdEncoding, strings.NewReader(s.text(t, "aws_launch_template.etcd", "user_data"))))
+	d.DisallowUnknownFields()
+	must(t, d.Decode(&config))
+	return config
 }
 
 // buildRelease returns the binary of a release. It shares the directory of package releases.
