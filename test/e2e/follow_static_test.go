@@ -220,7 +220,7 @@ func (s staticStep) fullDatabase() {
 // wrongData changes a value in the database of c, while an operator holds the lock of that node.
 func (s staticStep) wrongData() {
 	const right, wrong = "what-the-client-wrote", "what-a-bad-disk-reads"
-	s.a.await("quorumd verify") // the earlier steps have given the members new databases
+	awaitWitnesses(s.members()) // the earlier steps have given the members new databases
 	s.c.run("etcdctl put precious " + right + "; quorumd lock acquire --reason work; systemctl stop quorumd; systemctl stop etcd")
 	s.c.run("LC_ALL=C sed -i s/" + right + "/" + wrong + "/g /srv/etcd/data/member/snap/db; systemctl start etcd quorumd")
 	s.a.await("quorumd verify || code=$?; test $code = 5")

@@ -128,6 +128,15 @@ func (s *staticCluster) awaitHealthy() {
 	}
 }
 
+// awaitWitnesses compares the data, and waits until the agent of each voter has saved that all agree. The other
+// agents learn that with their next poll. Until then, a new member cannot outvote one with wrong data.
+func awaitWitnesses(voters []*plainMachine) {
+	voters[0].await("quorumd verify")
+	for _, m := range voters {
+		m.await(`curl -sf localhost:9382/v1/status | grep '"witness": *true'`)
+	}
+}
+
 // awaitReboots waits until each machine has another boot id than in the map. At no time may the
 // members of two machines be down.
 func (s *staticCluster) awaitReboots(boots map[*plainMachine]string) {

@@ -27,7 +27,7 @@ func TestStaticDiskSwap(t *testing.T) {
 		etcdctl      = "cd /etc/ssl/certs/etcd; etcdctl --endpoints https://127.0.0.1:2379 --cacert ca.pem --cert server.pem --key server.pem "
 	)
 	damage := func() {
-		a.await("quorumd verify")
+		awaitWitnesses(s.all)
 		c.run("systemctl stop quorumd; systemctl stop etcd-member")
 		c.run(fmt.Sprintf("cd /var/lib/etcd/member/snap; grep -q %s db; LC_ALL=C sed -i s/%[1]s/%s/g db", right, wrong))
 		c.run("systemctl start --no-block etcd-member quorumd")
