@@ -105,18 +105,3 @@ func cpuTime(pid int) (time.Duration, error) {
 	}
 	return sum, nil
 }
-
-// peakKiB returns the most memory that a process has used since its start.
-func peakKiB(pid int) (float64, error) {
-	const name = "VmHWM"
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0, err
-	}
-	for line := range strings.Lines(string(text)) {
-		if v, ok := strings.CutPrefix(line, name+":"); ok {
-			return strconv.ParseFloat(strings.Fields(v)[0], 64)
-		}
-	}
-	return 0, fmt.Errorf("/proc/%d/status has no line %s", pid, name)
-}

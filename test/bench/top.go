@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -177,21 +176,7 @@ func (b *bench) top(ctx context.Context, environ []string, args ...string) (r to
 	cmd := exec.CommandContext(ctx, b.bin.Quorumd, append([]string{"top", "--output", "json"}, args...)...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = environ, &out, &messages
 	began := time.Now()
-	if err := cmd.Start(); err != nil {
-		return r, err
-	}
-	// The peak in a child's resource usage includes the memory of this process, which has mapped the large files.
-	running, stop := context.WithCancel(ctx)
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		for sleep(running, 20*time.Millisecond) == nil {
-			kib, _ := peakKiB(cmd.Process.Pid) // fails when the process has ended
-			r.mib = max(r.mib, kib/1024)
-		}
-	})
-	err = cmd.Wait()
-	stop()
-	if watching.Wait(); err != nil {
+	if r.mib, err = runForPeak(cmd); err != nil {
 		return r, fmt.Errorf("quorumd top: %w: %s%s", err, &out, &messages)
 	}
 	r.seconds, r.cpu = time.Since(began).Seconds(), (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()

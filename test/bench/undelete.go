@@ -13,7 +13,6 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -153,8 +152,8 @@ func (b *bench) backupOutput(ctx context.Context, f *processhosts.Fleet, out io.
 	var messages bytes.Buffer
 	cmd := exec.CommandContext(ctx, b.bin.Quorumd, append([]string{"backup"}, args...)...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(f.Hosts()[0].AgentEnv(), "TMPDIR="+f.Dir()), out, &messages
-	if err := cmd.Run(); err != nil {
+	if mib, err = runForPeak(cmd); err != nil {
 		return 0, fmt.Errorf("quorumd backup %s: %w: %s", args[0], err, &messages)
 	}
-	return float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss) / 1024, nil
+	return mib, nil
 }
