@@ -10,7 +10,9 @@
 //	served.json      the program and the settings with which etcd runs, and has last served
 //	uploaders.json   which nodes have uploaded the log, if each can have its own backups
 //	etcd-ports.json  the agent's ports that it does not open, because etcd needs them
+//	restore.json     how far this node has come in its last restore
 //	lock             held by the running agent, so that only one uses the directory
+//	command-lock     held by a command while it changes this node
 //
 // The record is saved before the action that depends on it. When [Store.Save] returns, the record
 // is on disk (see agent/durable). A record that cannot be read completely is an error, never an

@@ -49,12 +49,16 @@ func (l *Lock) acquire() error {
 		}
 		break
 	}
-	// Ignore errors while writing the pid, which is only for display. If the disk is full, the agent
-	// must still run, to report the problem and to leave the cluster.
+	l.writePID()
+	return nil
+}
+
+// writePID ignores errors, because the pid is only for display. If the disk is full, the agent must
+// still run, to report the problem and to leave the cluster.
+func (l *Lock) writePID() {
 	if l.f.Truncate(0) == nil {
 		_, _ = l.f.WriteAt([]byte(strconv.Itoa(os.Getpid())+"\n"), 0)
 	}
-	return nil
 }
 
 // owner returns the pid of the process that holds the lock.

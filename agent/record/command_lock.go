@@ -1,0 +1,53 @@
+package record
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/quorumd/quorumd/agent/durable"
+)
+
+const commandLockFile = "command-lock"
+
+// ErrCommandRuns means that another command is changing this node.
+var ErrCommandRuns = errors.New("another quorumd command is changing this node")
+
+// LockCommands keeps other commands from changing this node, without waiting. If one of them has the lock, the
+// error is [ErrCommandRuns] and contains its pid. The agent does not use this lock.
+func (s Store) LockCommands() (*Lock, error) {
+	if err := durable.MkdirAll(s.Dir, 0o700); err != nil {
+		return nil, fmt.Errorf("create state_dir: %w", err)
+	}
+	f, err := os.OpenFile(s.path(commandLockFile), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("open the lock for commands: %w", err)
+	}
+	l := &Lock{f}
+	// Unlike a lock of flock, this kind can be tested without taking it. So a status never makes a command fail.
+	switch err = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}); {
+	case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.EACCES):
+		return nil, errors.Join(fmt.Errorf("%w (%s)", ErrCommandRuns, l.owner()), f.Close())
+	case err != nil:
+		return nil, errors.Join(fmt.Errorf("lock %s: %w", f.Name(), err), f.Close())
+	}
+	l.writePID()
+	return l, nil
+}
+
+// RunningCommand names the process that has the lock of [Store.LockCommands], such as "pid 12". It returns "" if
+// there is none.
+func (s Store) RunningCommand() string {
+	f, err := os.Open(s.path(commandLockFile))
+	if err != nil {
+		return ""
+	}
+	defer f.Close() // ignore the error, because the file was only read
+	held := unix.Flock_t{Type: unix.F_WRLCK}
+	if err := unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &held); err != nil || held.Type == unix.F_UNLCK {
+		return ""
+	}
+	return (&Lock{f}).owner()
+}

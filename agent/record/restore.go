@@ -1,0 +1,108 @@
+package record
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/durable"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/smallfile"
+)
+
+// Commands write restoreFile while the agent runs, so the agent keeps no copy of it in its [Memory].
+const (
+	restoreFile    = "restore.json"
+	restoreVersion = 1
+)
+
+// Phase says how far a node has come in a restore. Each phase is saved before its first step.
+type Phase string
+
+// The phases. A node takes one of these ways:
+//
+//	restore SNAPSHOT   stopping, building, replacing, restored, starting, serving, done
+//	restore --stop     stopping, stopped
+//	restore --join     stopping, archiving, joining, serving
+//	restore --cancel   resuming, and then no phase
+const (
+	PhaseStopping  Phase = "stopping"  // the agent and etcd can still run
+	PhaseStopped   Phase = "stopped"   // both are stopped, and the data is unchanged
+	PhaseResuming  Phase = "resuming"  // the node is about to continue with that data
+	PhaseBuilding  Phase = "building"  // the new data is written next to the old data
+	PhaseReplacing Phase = "replacing" // the new data is complete, and the old data can be in the archive
+	PhaseRestored  Phase = "restored"  // the new data is in place, and has never served
+	PhaseStarting  Phase = "starting"  // etcd may start with the new data
+	PhaseArchiving Phase = "archiving" // the old data of a node that joins can be in the archive
+	PhaseJoining   Phase = "joining"   // the agent adds a new member to the restored cluster
+	PhaseServing   Phase = "serving"   // the agent has seen the member serve
+	PhaseDone      Phase = "done"      // the command has seen that, too
+)
+
+var (
+	holdingPhases  = []Phase{PhaseStopping, PhaseStopped, PhaseResuming, PhaseBuilding, PhaseReplacing, PhaseRestored, PhaseArchiving}
+	releasedPhases = []Phase{PhaseStarting, PhaseJoining, PhaseServing, PhaseDone}
+)
+
+// Holds reports whether only a command can end the phase. Until then, etcd must not start.
+func (p Phase) Holds() bool { return slices.Contains(holdingPhases, p) }
+
+// Restore is this node's part in its last restore. It is zero if there was none.
+type Restore struct {
+	Phase Phase `json:"phase"`
+	// Since is when the phase began.
+	Since time.Time `json:"since"`
+	// Command continues the restore after an interruption. Its values are quoted for a shell.
+	Command string `json:"command,omitempty"`
+	// Cluster is the restored cluster, as soon as this node knows it.
+	Cluster model.ClusterID `json:"cluster,omitzero"`
+	// OldCluster and OldMembers are what this node knew before the restore.
+	OldCluster model.ClusterID  `json:"old_cluster,omitzero"`
+	OldMembers []model.MemberID `json:"old_members,omitempty"`
+}
+
+type savedRestore struct {
+	Version int `json:"version"`
+	Restore
+}
+
+// LoadRestore reads the saved restore. A damaged file, or a file of a later version, is an error.
+func (s Store) LoadRestore() (Restore, error) {
+	path := s.path(restoreFile)
+	data, err := smallfile.Read(path, smallfile.MaxState)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Restore{}, nil
+	}
+	if err != nil {
+		return Restore{}, fmt.Errorf("read the phase of the restore: %w", err)
+	}
+	var saved savedRestore
+	err = json.Unmarshal(data, &saved)
+	isKnown := saved.Phase.Holds() || slices.Contains(releasedPhases, saved.Phase)
+	switch {
+	case saved.Version > restoreVersion:
+		return Restore{}, fmt.Errorf("read %s: it has the version %d: use the quorumd that wrote it, or a later one", path, saved.Version)
+	case err != nil || saved.Version != restoreVersion || !isKnown:
+		return Restore{}, fmt.Errorf("read %s: the file is damaged; move it away, and if a restore is under way, repeat this node's last step", path)
+	}
+	return saved.Restore, nil
+}
+
+// SaveRestore replaces the saved restore, or deletes it if r has no phase. When it returns nil, the change
+// survives a power failure. The caller must have the lock of [Store.LockCommands].
+func (s Store) SaveRestore(r Restore) error {
+	if r.Phase == "" {
+		return durable.Remove(s.path(restoreFile))
+	}
+	data, err := json.MarshalIndent(savedRestore{restoreVersion, r}, "", "  ")
+	if err == nil {
+		err = durable.WriteFile(s.path(restoreFile), append(data, '\n'), 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("save the phase of the restore: %w", err)
+	}
+	return nil
+}
