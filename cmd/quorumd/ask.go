@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/record"
+)
+
+// nodeChange is the work of a command that stops etcd, or moves or replaces data.
+type nodeChange struct {
+	// stateDir has the lock that excludes this node's other commands.
+	stateDir string
+	// check returns an error if the change must not happen now, and otherwise the facts on which the operator's answer
+	// rests. Each fact is a clause, such as "the agent of etcd-b responds". It changes nothing.
+	check func(context.Context) (facts []string, err error)
+	// ask shows what will happen, and returns nil if the operator agrees. It is nil for a command without a question.
+	ask func(context.Context) error
+	// excludeAgent keeps the agent from changing the facts. undo is called if the change then does not happen.
+	// excludeAgent is nil if the agent acts itself, because its gate then checks each action.
+	excludeAgent func(context.Context) (undo func() error, err error)
+	act          func(context.Context) error
+}
+
+// askAndAct checks, asks, excludes other commands and the agent, checks again, and acts. A question can wait for
+// hours, so it excludes nothing, and the first check proves nothing after it.
+func askAndAct(ctx context.Context, c nodeChange) error {
+	shown, err := c.check(ctx)
+	if err != nil {
+		return err
+	}
+	if c.ask != nil {
+		if err := c.ask(ctx); err != nil {
+			return err
+		}
+	}
+	lock, err := record.Store{Dir: c.stateDir}.LockCommands()
+	if errors.Is(err, record.ErrCommandRuns) {
+		return fmt.Errorf("nothing was changed, because %w: wait until it has ended, and run: quorumd status", err)
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	defer lock.Close() // ignore the error, because the end of the process releases the lock, too
+	// Check before the agent is excluded, too, so that a late answer does not even interrupt it.
+	if err := c.checkAgain(ctx, shown); err != nil {
+		return err
+	}
+	if c.excludeAgent != nil {
+		undo, err := c.excludeAgent(ctx)
+		if err != nil {
+			return err
+		}
+		if err := c.checkAgain(ctx, shown); err != nil {
+			return errors.Join(err, undo())
+		}
+	}
+	return c.act(ctx)
+}
+
+// checkAgain returns an error unless the change is still allowed, and has the facts that the operator has agreed to.
+func (c nodeChange) checkAgain(ctx context.Context, shown []string) error {
+	now, err := c.check(ctx)
+	if ctx.Err() != nil { // a canceled request looks like a machine that does not respond
+		return fmt.Errorf("nothing was changed: %w", context.Cause(ctx))
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was changed, because the last check has failed: %w", err)
+	}
+	changes := slices.Concat(onlyIn(shown, now, "  before: "), onlyIn(now, shown, "  now:    "))
+	if len(changes) == 0 {
+		return nil
+	}
+	return fmt.Errorf("nothing was changed, because the facts have changed since this command began:\n%s\nIf the command is still right, repeat it. To see the next step, run: quorumd status",
+		strings.Join(changes, "\n"))
+}
+
+// onlyIn returns the facts that others lacks, each with a prefix.
+func onlyIn(facts, others []string, prefix string) (lines []string) {
+	for _, f := range facts {
+		if !slices.Contains(others, f) {
+			lines = append(lines, prefix+f)
+		}
+	}
+	return lines
+}
