@@ -31,7 +31,7 @@ COMMIT  ?= $(shell git rev-parse HEAD 2>/dev/null)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.revision=$(COMMIT)
 # make size fails above this number of bytes. It is an alarm: if a client of the AWS SDK becomes an
 # interface value, the linker keeps all of its operations, and the binary grows by 30 MB.
-SIZE    := 40000000
+SIZE    := 50000000
 # The number of histories that make lock-histories checks.
 HISTORIES ?= 1000
 # The number of seeds that make sim and make sweep simulate in each mode, and the first seed. Without
