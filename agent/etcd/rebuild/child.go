@@ -11,6 +11,7 @@ import (
 	"io"
 	"iter"
 	"os"
+	"runtime"
 	"syscall"
 
 	"github.com/quorumd/quorumd/agent/etcd/internal/child"
@@ -24,11 +25,25 @@ const ChildCommand = "rebuild-data"
 // this memory is free again when the child ends. If etcd's code ends the process because of invalid
 // data, the agent continues.
 func RunChild(ctx context.Context, j Job, report func(string)) error {
+	return childJob{Job: j}.runChild(ctx, report)
+}
+
+// BuildInChild is like [RunChild], but ends as soon as the new data is complete, and leaves the old data in
+// place. A later run of the same job only installs the new data, and does not need the snapshot.
+func BuildInChild(ctx context.Context, j Job, report func(string)) error {
+	return childJob{Job: j, OnlyBuild: true}.runChild(ctx, report)
+}
+
+func (j childJob) runChild(ctx context.Context, report func(string)) error {
+	// The kernel sends Pdeathsig when the thread that has started the child ends.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
 	job, err := json.Marshal(j)
 	if err != nil {
 		return err
 	}
 	cmd := childCommand(ctx, "25")
+	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL // the locks of a killed caller no longer protect the data
 	cmd.Stdin = bytes.NewReader(job)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
@@ -62,7 +77,8 @@ func childCommand(ctx context.Context, gcPercent string) child.Cmd {
 // childJob is the input of the child process. If Forward is set, the entries follow.
 type childJob struct {
 	Job
-	Forward *Forward `json:",omitempty"`
+	Forward   *Forward `json:",omitempty"`
+	OnlyBuild bool     `json:",omitempty"`
 }
 
 // childOutput is one message of the child process. The last one has the result of a replay, or a failure.
@@ -157,7 +173,7 @@ func Child(ctx context.Context, in io.Reader, out io.Writer) (err error) {
 	if j.Forward != nil {
 		err = j.Forward.run(ctx, io.MultiReader(decoder.Buffered(), in), out)
 	} else {
-		err = Run(ctx, j.Job, func(step string) { send(childOutput{Step: step}) })
+		err = runJob(ctx, j.Job, j.OnlyBuild, func(step string) { send(childOutput{Step: step}) })
 	}
 	for code, known := range knownFailures {
 		if errors.Is(err, known) {

@@ -107,7 +107,11 @@ func (j Job) IDs() (model.ClusterID, model.MemberID, error) {
 //
 // After an error or a crash, get the job from [Interrupted], and call Run again.
 func Run(ctx context.Context, j Job, report func(string)) error {
-	if err := j.run(ctx, report); err != nil {
+	return runJob(ctx, j, false, report)
+}
+
+func runJob(ctx context.Context, j Job, onlyBuild bool, report func(string)) error {
+	if err := j.run(ctx, onlyBuild, report); err != nil {
 		return fmt.Errorf("build new data for etcd: %w", err)
 	}
 	return nil
@@ -116,7 +120,21 @@ func Run(ctx context.Context, j Job, report func(string)) error {
 // Interrupted returns the job that Run did not complete in these directories, or nil.
 func Interrupted(dirs datadir.Dirs) (*Job, error) { return workIn(dirs).savedJob() }
 
-func (j Job) run(ctx context.Context, report func(string)) error {
+// Discard removes the files of an interrupted job. The caller must know that the job has not begun to install them.
+func Discard(dirs datadir.Dirs) error {
+	w := workIn(dirs)
+	if !exists(w.dir) {
+		return nil
+	}
+	unlock, err := w.lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return w.removeDir()
+}
+
+func (j Job) run(ctx context.Context, onlyBuild bool, report func(string)) error {
 	if j.CopyTo != "" {
 		return copyWhole(ctx, j.Dirs, j.CopyTo, report)
 	}
@@ -160,6 +178,9 @@ func (j Job) run(ctx context.Context, report func(string)) error {
 		if err := j.raiseRevision(ctx, built); err != nil {
 			return err
 		}
+	}
+	if onlyBuild {
+		return nil
 	}
 	if j.Source == NoKeys {
 		if err := requireNoData(j.Dirs); err != nil {
