@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
@@ -98,17 +96,7 @@ func (r *Restore) plan(ctx context.Context, o Options) error {
 	r.Job = member.NewCluster(dirs, r.self, "restored-"+rand.Text(), "restore")
 	r.Job.Snapshot, r.Job.Source, r.Job.NoChecksum = r.snapshot.Path, r.snapshot.ID(), r.snapshot.NoChecksum || r.snapshot.Private()
 	r.Job.DropLeases = o.DropLeases
-	if r.LeasedKeys, err = rebuild.LeasedKeys(ctx, r.snapshot.Path); err != nil {
-		return err
-	}
-	if err := r.checkJob(ctx, o); err != nil {
-		return err
-	}
-	// An outage of the store must not prevent the restore of a file.
-	if r.Job.Above, err = r.storedRevision(ctx, o); err != nil {
-		o.Report("the backup store cannot be read, so check this machine's clock, from which the new revision comes: " + err.Error())
-	}
-	return nil
+	return r.checkJob(ctx, o)
 }
 
 // checkJob returns an error if the job must not run now. It replaces the job with an interrupted one
@@ -120,10 +108,10 @@ func (r *Restore) checkJob(ctx context.Context, o Options) error {
 		return err
 	}
 	job, resumed := resumes(old, r.Job)
-	named := o.OtherCluster || o.Moment != nil && o.Moment.Cluster != 0 // the operator has chosen the cluster
 	if resumed {
-		r.Job = job
-	} else if err := r.checkCluster(r.Job.Dirs); err != nil && !named {
+		r.Job, o.OtherCluster = job, true
+	}
+	if err := r.judgeData(ctx, o); err != nil {
 		return err
 	}
 	if err := r.checkOldCluster(ctx, o); err != nil || resumed { // an interrupted job can already use its disk space
@@ -161,31 +149,6 @@ func (r *Restore) checkOldCluster(ctx context.Context, o Options) error {
 		return err
 	}
 	return r.checkOthers(ctx, o)
-}
-
-// checkCluster returns an error if the snapshot contains none of the members that this node knows.
-// Such a snapshot is probably from another cluster.
-func (r *Restore) checkCluster(dirs datadir.Dirs) error {
-	rec, err := r.store.Load()
-	if err != nil {
-		return err
-	}
-	if r.Replayed.Base.Name != "" && r.Replayed.Base.Cluster == rec.Cluster {
-		return nil // a replay keeps the members of its snapshot, which can all have been replaced
-	}
-	known := []model.MemberID{rec.Member}
-	for _, v := range rec.Voters {
-		known = append(known, v.Member)
-	}
-	if data, err := datadir.Inspect(dirs); err == nil { // ignore errors, because damaged data is a reason to restore
-		known = append(known, data.Member)
-	}
-	slices.Sort(known)
-	known = slices.DeleteFunc(slices.Compact(known), func(id model.MemberID) bool { return id == 0 })
-	if len(known) == 0 || slices.ContainsFunc(known, r.Contents.Has) {
-		return nil
-	}
-	return fmt.Errorf("the snapshot has none of the members that this node knows (%s). The snapshot is from another cluster, or from before a restore or a recovery. To restore it anyway, use --other-cluster", strings.Trim(fmt.Sprint(known), "[]"))
 }
 
 // electionTime is longer than an election of etcd.

@@ -90,6 +90,9 @@ type Restore struct {
 	// missing certificate. It is nil if etcd is healthy.
 	Unchecked error
 
+	// saved is how far this node has come.
+	saved record.Restore
+
 	dryRun   bool
 	cfg      config.Config
 	open     OpenPlatform

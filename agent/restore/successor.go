@@ -55,19 +55,3 @@ func (r *Restore) record(ctx context.Context, store *backup.Store, id model.Clus
 	c := model.Successor{Cluster: id, Instance: r.self.Instance, Group: r.group.OwnARN()}
 	return backupjobs.RecordClusterAt(ctx, store, c, name, rebuild.HighestRevision(ctx, r.Job.Dirs), lost...)
 }
-
-// storedRevision returns the highest revision that the backup store knows. Without backup.url, it
-// reads the store of the snapshot, if there is one.
-func (r *Restore) storedRevision(ctx context.Context, o Options) (_ int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	store := r.snapshot.Store
-	if r.cfg.Backup.URL != "" {
-		store, err = o.Store(ctx, "")
-	}
-	if store == nil || err != nil {
-		return 0, err
-	}
-	h, err := store.History(ctx)
-	return h.HighestRevision(), err
-}

@@ -6,14 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/backup"
-	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore"
 )
 
@@ -146,36 +144,7 @@ func (a *app) restore(ctx context.Context, o restore.Options, command string, ye
 		return seen.withOtherNodes(err)
 	}
 	defer r.Close()
-	a.warnOfMissingBackup(ctx, cfg, r.Contents.Revision)
-	if newer := r.NewerOwnData(ctx); newer != "" {
-		a.ui.say("warning: %s", clean(newer))
-	}
-	if r.Entry != "" {
-		a.ui.say("The snapshot is the file %s in the archive.", clean(r.Entry))
-	}
-	a.ui.say("Snapshot: %s, revision %d, etcd %s, members:", model.Megabytes(r.Contents.Size), r.Contents.Revision, snapshotVersion(r.Backup.Etcd, r.Contents.Version))
-	for _, m := range r.Contents.Members {
-		a.ui.say("  %s %s %s", m.ID, orUnknown(m.Name), clean(strings.Join(m.PeerURLs, ",")))
-	}
-	a.ui.sayRestored(r.Backup, len(r.Contents.Corrupt) > 0)
-	if o.Moment != nil {
-		a.ui.sayReplayed(r.Replayed)
-		if unread = errors.Join(r.Replayed.Unread.Err(), unread); !o.DryRun { // a dry run fails with it instead
-			a.ui.warnOf(unread)
-		}
-	} else {
-		a.sayLaterLog(ctx, r.Backup)
-	}
-	a.ui.say("This node becomes the only member (%s, %s). If there is data in %s, it is archived.", r.Job.Name, r.Job.PeerURL, r.Job.Dirs.Data)
-	switch source, err := os.Stat(o.Snapshot); {
-	case r.Replayed.At.Index != 0:
-		a.ui.say("Everything that was written after revision %d is lost.", r.Replayed.At.Revision)
-	case err == nil && source.IsDir():
-		a.ui.say("The data is that of this directory, with its log. Writes that only other members had are lost.")
-	default:
-		a.ui.say("Everything that was written after the snapshot is lost.")
-	}
-	if a.ui.sayLeases(r.LeasedKeys, o.DropLeases); o.DryRun {
+	if unread = a.previewRestore(ctx, cfg, r, o, unread); o.DryRun {
 		return cmp.Or(a.ui.dryRun(r, command, asJSON), unread)
 	}
 	if err := a.confirmRestore(ctx, o.Snapshot, yes); err != nil {
@@ -217,12 +186,6 @@ func isStdin(argument string) bool {
 	named, _ := os.Stat(argument) // SameFile returns false after an error
 	stdin, _ := os.Stdin.Stat()
 	return argument == "-" || os.SameFile(named, stdin)
-}
-
-// snapshotVersion returns the version of etcd that quorumd backup list shows. Other data has only the cluster's
-// version, which lacks the last number.
-func snapshotVersion(listed, cluster string) string {
-	return clean(orUnknown(cmp.Or(listed, strings.TrimSuffix(cluster, ".0"))))
 }
 
 // confirmRestore asks on the terminal if the snapshot has come from standard input.
