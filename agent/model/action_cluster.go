@@ -34,6 +34,8 @@ type RemoveMember struct {
 	// learner has become a voter since that decision.
 	Learner bool
 	Why     string
+	// Node is set only for quorumd remove. The agent first saves it for [MemberList.Removals].
+	Node InstanceID
 }
 
 // MoveLeader transfers the leadership from this node's member to another voter.

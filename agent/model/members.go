@@ -23,6 +23,9 @@ type MemberList struct {
 	// Replaced are the lost clusters that this cluster has replaced, directly or through other lost
 	// clusters. They come from the reports that [SaveReport] has written to etcd.
 	Replaced []ClusterID
+	// Removals has the name and the id of each member whose removal quorumd remove has begun. Only Members shows
+	// whether it has succeeded.
+	Removals []InstanceID
 	// Certificates are the certificates of applications that `quorumd certificate` has saved in etcd,
 	// sorted by Warn. If there are many, the list has only the first ones.
 	Certificates []ClientCertificate
