@@ -151,6 +151,9 @@ func (n *node) waitAndRun(ctx context.Context, g *errgroup.Group, rec model.Reco
 	}
 	defer on.close()
 	id, aws := on.id, on.aws
+	if err := n.awaitRestore(ctx, rec.Instance != "" && rec.Instance != id.InstanceID); err != nil {
+		return err
+	}
 	cluster, err := n.clusterName(ctx, aws, id.InstanceID)
 	if err != nil {
 		return err
@@ -240,6 +243,7 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 		g.Go(func() error { n.noteUploaders(ctx); return nil })
 	}
 	g.Go(func() error { n.linkRestored(ctx, rec.Cluster); return nil })
+	g.Go(func() error { n.endRestore(ctx); return nil })
 	g.Go(func() error { return loop.Run(ctx) })
 	return g.Wait()
 }

@@ -64,7 +64,7 @@ func (s service) isOptional() bool { return s.what == forMetrics || s.what == fo
 func (n *node) services() []service {
 	ports := n.cfg.Listen.Ports()
 	all := []service{
-		{"other agents", ports[0], peer.WithBrief(peer.NewServer(n.status, n.certs.Peer), n.briefStatus)},
+		{"other agents", ports[0], peer.WithRestore(peer.WithBrief(peer.NewServer(n.status, n.certs.Peer), n.briefStatus), n.restorePart)},
 		{forMetrics, ports[1], n.metricsServer()},
 	}
 	if n.cfg.Listen.FleetLock != "" {

@@ -102,14 +102,18 @@ func await[T any](ctx context.Context, n *node, needed need, read func(context.C
 			logged = kind
 			n.log.Warn("source unavailable", "source", what, "kind", kind, "error", err)
 		}
-		// Without these notifications, systemd would stop an agent that waits.
-		for _, err := range []error{n.notify.Ready(), n.notify.Status("waiting for " + what + ": " + logged), n.notify.Watchdog()} {
-			if err != nil {
-				n.log.Warn("cannot notify the service manager", "error", err)
-			}
-		}
+		n.notifyWaiting(what + ": " + logged)
 		if !sleep.For(ctx, 2*time.Second) {
 			return v, ctx.Err()
+		}
+	}
+}
+
+// notifyWaiting keeps systemd from stopping an agent that waits.
+func (n *node) notifyWaiting(what string) {
+	for _, err := range []error{n.notify.Ready(), n.notify.Status("waiting for " + what), n.notify.Watchdog()} {
+		if err != nil {
+			n.log.Warn("cannot notify the service manager", "error", err)
 		}
 	}
 }

@@ -54,26 +54,9 @@ func fetchAt(ctx context.Context, client *http.Client, baseURL, query string) (S
 }
 
 func fetch(ctx context.Context, client *http.Client, statusURL string) (Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, statusURL, nil)
+	data, err := get(ctx, client, statusURL)
 	if err != nil {
 		return Status{}, err
-	}
-	direct := *client
-	// An agent never redirects.
-	direct.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	resp, err := direct.Do(req)
-	if err != nil {
-		return Status{}, callError(err)
-	}
-	defer resp.Body.Close() // ignore the error, because the response was only read
-	if err := checkResponse(resp); err != nil {
-		return Status{}, err
-	}
-	data, err := io.ReadAll(io.LimitReader(resp.Body, MaxSize+1))
-	if err != nil {
-		return Status{}, fmt.Errorf("incomplete response: %w", err)
 	}
 	s, err := Decode(data)
 	if err != nil {
@@ -83,6 +66,32 @@ func fetch(ctx context.Context, client *http.Client, statusURL string) (Status, 
 		return s, fmt.Errorf("%w: its last decision was %s ago", ErrStalled, age.Round(time.Second))
 	}
 	return s, nil
+}
+
+// get returns the JSON at one of an agent's paths.
+func get(ctx context.Context, client *http.Client, address string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return nil, err
+	}
+	direct := *client
+	// An agent never redirects.
+	direct.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	resp, err := direct.Do(req)
+	if err != nil {
+		return nil, callError(err)
+	}
+	defer resp.Body.Close() // ignore the error, because the response was only read
+	if err := checkResponse(resp); err != nil {
+		return nil, err
+	}
+	data, err := io.ReadAll(io.LimitReader(resp.Body, MaxSize+1))
+	if err != nil {
+		return nil, fmt.Errorf("incomplete response: %w", err)
+	}
+	return data, nil
 }
 
 // callError removes the method and the URL from an error, because Fetch adds the URL itself.

@@ -31,6 +31,15 @@ func MachineIsBack(c Cluster, node string, until time.Time) Cluster {
 	return c.in(problem.MachineIsBack, "", until, say.Node(node))
 }
 
+// RestoreUnfinished returns the lines for a node that a restore holds.
+func RestoreUnfinished(text string, step model.NextStep) Cluster {
+	p := problem.RestoreUnfinished
+	c := Cluster{State: string(model.ClusterUnknown), Local: true}
+	c.set(p.Cause.With(say.Detail(text)), step)
+	c.SetSituation(p.Name, p.Runbook)
+	return c
+}
+
 // in returns the lines with the step of a situation.
 func (c Cluster) in(p *problem.Problem, on string, until time.Time, values ...say.Text) Cluster {
 	step := model.Config{}.Advise(p.Step, values...).On(model.InstanceID(on))

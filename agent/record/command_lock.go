@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -12,11 +13,14 @@ import (
 
 const commandLockFile = "command-lock"
 
+// savesWithin is how long the agent can have the lock, in [Store.AdvanceRestore].
+const savesWithin = 500 * time.Millisecond
+
 // ErrCommandRuns means that another command is changing this node.
 var ErrCommandRuns = errors.New("another quorumd command is changing this node")
 
-// LockCommands keeps other commands from changing this node, without waiting. If one of them has the lock, the
-// error is [ErrCommandRuns] and contains its pid. The agent does not use this lock.
+// LockCommands keeps other commands from changing this node. If one of them has the lock, the
+// error is [ErrCommandRuns] and contains its pid.
 func (s Store) LockCommands() (*Lock, error) {
 	if err := durable.MkdirAll(s.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create state_dir: %w", err)
@@ -27,8 +31,13 @@ func (s Store) LockCommands() (*Lock, error) {
 	}
 	l := &Lock{f}
 	// Unlike a lock of flock, this kind can be tested without taking it. So a status never makes a command fail.
-	switch err = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}); {
-	case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.EACCES):
+	try := func() error { return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}) }
+	until := time.Now().Add(savesWithin)
+	for err = try(); errors.Is(err, unix.EAGAIN) && time.Now().Before(until); err = try() {
+		time.Sleep(savesWithin / 50)
+	}
+	switch {
+	case errors.Is(err, unix.EAGAIN):
 		return nil, errors.Join(fmt.Errorf("%w (%s)", ErrCommandRuns, l.owner()), f.Close())
 	case err != nil:
 		return nil, errors.Join(fmt.Errorf("lock %s: %w", f.Name(), err), f.Close())

@@ -68,6 +68,9 @@ func (s Store) ForbidEtcd() error {
 // be for this machine, and the data must belong to the member in the record. If there is no data
 // yet, etcd can start only in the boot in which the agent wrote the permit.
 func (s Store) EtcdAllowed(here MachineID, boot string, data model.Data) error {
+	if err := s.checkNotHeld(); err != nil {
+		return err
+	}
 	p, err := s.readPermit(permitFile)
 	if err != nil {
 		return err

@@ -33,7 +33,7 @@ const (
 	PhaseStopped   Phase = "stopped"   // both are stopped, and the data is unchanged
 	PhaseResuming  Phase = "resuming"  // the node is about to continue with that data
 	PhaseBuilding  Phase = "building"  // the new data is written next to the old data
-	PhaseReplacing Phase = "replacing" // the new data is complete, and the old data can be in the archive
+	PhaseReplacing Phase = "replacing" // the old data can be in the archive
 	PhaseRestored  Phase = "restored"  // the new data is in place, and has never served
 	PhaseStarting  Phase = "starting"  // etcd may start with the new data
 	PhaseArchiving Phase = "archiving" // the old data of a node that joins can be in the archive
@@ -62,6 +62,35 @@ type Restore struct {
 	// OldCluster and OldMembers are what this node knew before the restore.
 	OldCluster model.ClusterID  `json:"old_cluster,omitzero"`
 	OldMembers []model.MemberID `json:"old_members,omitempty"`
+	// HasAgent is set if the agent ran etcd here. On a new node, nothing else shows that once the agent is stopped.
+	HasAgent bool `json:"has_agent,omitempty"`
+	// Data is nil unless this node restores the data itself.
+	Data *RestoredData `json:"data,omitempty"`
+}
+
+// RestoredData is the data that an operator has chosen. With it, a restore can continue without its snapshot.
+type RestoredData struct {
+	// Selection is how the command has named the data. Time is the moment that --time has meant then, or zero.
+	Selection string    `json:"selection"`
+	Time      time.Time `json:"time,omitzero"`
+	// Content identifies the data, however it is named.
+	Content    string           `json:"content"`
+	Revision   int64            `json:"revision"`
+	DropLeases bool             `json:"drop_leases,omitempty"`
+	Members    []RestoredMember `json:"members,omitempty"`
+	// Replaces is the cluster in the group's tag before the restore. On the platform static, it is that of the snapshot,
+	// unless the restore makes a copy.
+	Replaces model.ClusterID `json:"replaces,omitzero"`
+	// Token gives the new cluster its id. It is empty until the new data is complete.
+	Token string `json:"token,omitempty"`
+}
+
+// RestoredMember is a member in the snapshot.
+type RestoredMember struct {
+	ID         model.MemberID `json:"id"`
+	Name       string         `json:"name,omitempty"`
+	PeerURLs   []string       `json:"peer_urls,omitempty"`
+	ClientURLs []string       `json:"client_urls,omitempty"`
 }
 
 type savedRestore struct {
@@ -105,4 +134,30 @@ func (s Store) SaveRestore(r Restore) error {
 		return fmt.Errorf("save the phase of the restore: %w", err)
 	}
 	return nil
+}
+
+// AdvanceRestore gives the restore from its next phase, unless a command has changed it since it was read. It is for
+// callers that do not have the lock of [Store.LockCommands].
+func (s Store) AdvanceRestore(from Restore, next Phase) error {
+	lock, err := s.LockCommands()
+	if err != nil {
+		return err
+	}
+	defer lock.Close() // ignore the error, because the file has only a pid
+	saved, err := s.LoadRestore()
+	hasOnlyServed := saved.Phase == PhaseServing && saved.Cluster == from.Cluster
+	if isUnchanged := saved.Phase == from.Phase && saved.Since.Equal(from.Since); err != nil || !isUnchanged && !hasOnlyServed {
+		return err
+	}
+	saved.Phase, saved.Since = next, time.Now().UTC()
+	return s.SaveRestore(saved)
+}
+
+// checkNotHeld returns an error while a restore keeps etcd from starting.
+func (s Store) checkNotHeld() error {
+	saved, err := s.LoadRestore()
+	if saved.Phase.Holds() {
+		return errors.New("a restore is under way on this node; for its next step, run: quorumd status")
+	}
+	return err
 }

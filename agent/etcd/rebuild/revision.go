@@ -23,6 +23,12 @@ func HighestRevision(ctx context.Context, dirs datadir.Dirs) (highest int64) {
 	return highest
 }
 
+// RaiseAgain raises the revision of data that a job has installed, because another cluster can have served since
+// then. etcd must never have started with this data.
+func (j Job) RaiseAgain(ctx context.Context) error {
+	return j.raiseRevision(ctx, databaseIn(j.Dirs.Data))
+}
+
 // raiseRevision sets the revision of the new database above all that clients can have seen, and
 // marks all earlier revisions as compacted. This is what etcdutl's --bump-revision and
 // --mark-compacted do. But etcdutl does it while it copies the database, and the log must be applied

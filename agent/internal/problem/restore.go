@@ -1,0 +1,21 @@
+package problem
+
+// A restore holds this node. Only a command can end that, so the agent makes no decision.
+var (
+	RestoreUnfinished = situation("RestoreUnfinished", "", unfinishedRestore, "a restore is under way: {text}", decide("For the next step, run on {this node}", status))
+
+	AwaitCommand    = wait("Wait until the command that is changing {this node} has ended ({text})")
+	ContinueRestore = run("To continue, run on {this node}", given)
+	JoinRestored    = run("Cluster {id} serves. To join it, run on {this node}", joinRestored)
+	RestoreOrCancel = decide("Stop the other nodes, and restore the data on one node (docs/restore.md). If no node has begun that, you can instead continue with the unchanged data", "quorumd restore --cancel")
+	FinishThere     = decide("{node} has begun to restore the data. For the next step, run on {node}", status)
+	FindRestored    = decide("Another cluster has replaced that of {this node}, but does not serve. To find the next step, run on each other node", status)
+	StopRival       = run("{node} is about to start another cluster. To finish the restore here, first run on {node}", stopForRestore)
+	StopServing     = decide("Another cluster serves on {node}. To give up its data, and to finish the restore here, first run on {node}", stopForRestore)
+	RestoreAgain    = decide("Repeat the command of the restore on {this node}. To find the name of its backup, run", "quorumd backup list")
+
+	// AgentStopped replaces a wait for a node whose machine runs without a working agent.
+	AgentStopped = decide("No agent is at work on {node}. Unless that machine is just booting, it needs you, for example because a restore has stopped it. For the next step, run on {node}", status)
+)
+
+const stopForRestore = "quorumd restore --stop"
