@@ -9,6 +9,7 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/restore"
 	"github.com/quorumd/quorumd/agent/static"
@@ -145,6 +146,11 @@ func PlanRejoin(ctx context.Context, cfg config.Config) (*restore.Restore, error
 // PlanResume calls [restore.PlanResume] with the platform of the configuration.
 func PlanResume(ctx context.Context, cfg config.Config) (*restore.Restore, error) {
 	return restore.PlanResume(ctx, cfg, openForRestore(cfg, true))
+}
+
+// RestoreStatus calls [restore.Status] with the platform of the configuration.
+func RestoreStatus(ctx context.Context, cfg config.Config, saved record.Restore) peer.Cluster {
+	return restore.Status(ctx, cfg, openForRestore(cfg, false), saved)
 }
 
 // openForRestore returns a [restore.OpenPlatform]. It uses the settings for S3, AWS and proxies of the

@@ -17,7 +17,10 @@ func openRestore(ctx context.Context, cfg config.Config, open OpenPlatform, o Op
 	if err != nil {
 		return nil, err
 	}
-	if err := r.identify(ctx, o); err != nil {
+	if err = r.identify(ctx, o); err == nil {
+		err = r.loadPhase(ctx)
+	}
+	if err != nil {
 		r.Close()
 		return nil, err
 	}
@@ -43,7 +46,8 @@ func (r *Restore) findAgent(ctx context.Context) (model.Record, error) {
 		return model.Record{}, err
 	}
 	rec, err := r.store.Load()
-	agentHasRun := rec.Instance != "" || !agent.Stopped()
+	saved, _ := r.store.LoadRestore() // loadPhase returns the error
+	agentHasRun := rec.Instance != "" || !agent.Stopped() || saved.Phase.Holds() && saved.HasAgent
 	r.Managed = agent.LoadState == units.LoadStateLoaded && agentHasRun
 	return rec, err
 }
@@ -74,22 +78,7 @@ func (r *Restore) identifyInstance(ctx context.Context, rec model.Record) error 
 	r.self = r.unit.Self
 	r.self.PeerURL, r.backups = rec.PeerURL(r.self), p.ForStore(p.Store)
 	if p.Static != nil {
-		return r.identifyStatic(ctx, p.Static, rec)
+		r.nodeList = &nodeList{platform: p.Static}
 	}
-	if r.group, err = r.aws.Group(ctx); err != nil {
-		return err
-	}
-	var ids []model.InstanceID
-	for _, i := range r.group.Instances {
-		ids = append(ids, i.ID)
-	}
-	instances, err := r.aws.Instances(ctx, ids)
-	for _, i := range instances {
-		if i.Address != "" {
-			r.memberURLs = append(r.memberURLs, r.cfg.Etcd.ClientURL(i.Address))
-			r.agentHosts = append(r.agentHosts, i.Address)
-		}
-	}
-	r.memberURLs = append(r.memberURLs, rec.Endpoints...)
-	return err
+	return r.lookAround(ctx)
 }

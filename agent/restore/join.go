@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +10,10 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/lifecycle"
 )
 
@@ -21,43 +24,64 @@ func PlanRejoin(ctx context.Context, cfg config.Config, open OpenPlatform) (*Res
 	if err != nil {
 		return nil, err
 	}
-	if err := r.planRejoin(ctx); err != nil {
-		r.Close()
-		return nil, err
-	}
-	return r, nil
+	return r.planWith(ctx, joinRestored, r.checkRejoin)
 }
 
-func (r *Restore) planRejoin(ctx context.Context) error {
+func (r *Restore) checkRejoin(ctx context.Context) ([]string, error) {
 	if !r.Managed {
-		return errors.New("--join needs quorumd's agent, which has never run here: run 'systemctl enable --now quorumd', or add the member with 'etcdctl member add'")
+		return nil, errors.New("--join needs quorumd's agent, which has never run here: run 'systemctl enable --now quorumd', or add the member with 'etcdctl member add'")
 	}
-	if err := r.checkMounted(); err != nil {
-		return err
+	if err := cmp.Or(r.checkMounted(), r.checkOwnCertificates(time.Now()), r.checkCanJoin(ctx)); err != nil {
+		return nil, err
 	}
-	if err := r.checkOwnCertificates(time.Now()); err != nil {
-		return err
-	}
-	if err := r.checkCanJoin(ctx); err != nil {
-		return err
-	}
-	dirs, err := r.unit.Dirs().Find(ctx)
+	data, err := r.ownData(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	r.Job.Dirs = dirs
-	data, err := datadir.Inspect(dirs)
-	if err != nil { // the saved record shows which cluster the damaged data belongs to
-		rec, err := r.store.Load()
-		if err != nil {
-			return err
+	r.joins, err = r.clusterToJoin(data)
+	if r.Started = r.hasJoined(ctx); r.Started {
+		return []string{"this node already belongs to the restored cluster"}, nil
+	}
+	if err != nil && r.found.Phase.Holds() {
+		err = fmt.Errorf("%w\nA restore is under way on this node. For its next step, run: quorumd status", err)
+	}
+	return []string{"this node can join cluster " + r.joins.String()}, err
+}
+
+// hasJoined reports whether this node has taken its step for the only cluster that serves, and needs no other one.
+func (r *Restore) hasJoined(ctx context.Context) bool {
+	c := r.saved.Cluster
+	_, otherServes := r.seen.find(func(o otherNode) bool { return o.serves != 0 && o.serves != c })
+	if r.saved.Phase.Holds() || !r.seen.serves(c) || otherServes {
+		return false
+	}
+	return r.seen.serving[r.self.ClientURL] == c || r.saved.Phase == record.PhaseJoining && r.agentRuns(ctx)
+}
+
+// ownData finds etcd's directories, and returns the cluster of their data.
+func (r *Restore) ownData(ctx context.Context) (_ model.Data, err error) {
+	if r.Job.Dirs, err = r.unit.Dirs().Find(ctx); err != nil {
+		return model.Data{}, err
+	}
+	if data, err := datadir.Inspect(r.Job.Dirs); err == nil {
+		return data, nil
+	}
+	rec, err := r.store.Load() // the saved record shows which cluster the damaged data belongs to
+	return model.Data{Cluster: rec.Cluster}, err
+}
+
+// clusterToJoin returns the cluster that serves in place of that of this node's data.
+func (r *Restore) clusterToJoin(data model.Data) (model.ClusterID, error) {
+	if !r.onStatic() {
+		if err := r.checkReplaced(data); err != nil {
+			return 0, err
 		}
-		data.Cluster = rec.Cluster
+		return r.group.TagID(), nil
 	}
-	if r.onStatic() {
-		return r.checkStaticRejoin(ctx, data)
+	if err := r.chooseCluster(data, func(clientURL string) model.ClusterID { return r.seen.serving[clientURL] }); err != nil {
+		return 0, err
 	}
-	return r.checkReplaced(ctx, data)
+	return r.nodeList.fence.Cluster, nil
 }
 
 // checkOwnCertificates returns an error if the other nodes would refuse this one. They would then seem to be down.
@@ -95,40 +119,55 @@ const whatInsteadOfJoin = `if the cluster works, and only this node's data is da
 // checkReplaced checks that a restored cluster has replaced the cluster of this node's data. The
 // group's tag must name the restored cluster, and one of its members must serve. The tag alone is
 // not enough, because operators sometimes edit it.
-func (r *Restore) checkReplaced(ctx context.Context, data model.Data) error {
+func (r *Restore) checkReplaced(data model.Data) error {
 	tagNamesOther := r.group.ClusterTag != "" && r.group.ClusterTag != data.Cluster.String()
 	if !data.Empty && !tagNamesOther {
 		return fmt.Errorf("this node's data is from cluster %s, which no restored cluster has replaced: %s", data.Cluster, whatInsteadOfJoin)
 	}
-	client, err := r.client()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	for _, url := range r.memberURLs {
-		if h, err := client.Probe(ctx, url); err == nil && h.Serves && h.Cluster.String() == r.group.ClusterTag {
-			return nil
-		}
+	if r.seen.serves(r.group.TagID()) {
+		return nil
 	}
 	return fmt.Errorf("the group's tag %s names cluster %s, but no member of cluster %[2]s serves: check etcd on the node with the restored snapshot, or correct the tag", lifecycle.ClusterTag, r.group.ClusterTag)
 }
 
 // Rejoin archives this node's old data and starts the agent, which then joins the restored cluster.
 func (r *Restore) Rejoin(ctx context.Context, report func(string)) error {
-	unlock, err := r.stop(ctx, report)
-	if err != nil {
+	if r.Started {
+		return nil
+	}
+	if err := r.stop(ctx, report); err != nil {
 		return err
 	}
-	defer unlock()
+	r.saved.Cluster, r.saved.Data = r.joins, nil
+	if err := r.enter(record.PhaseArchiving); err != nil {
+		return err
+	}
 	if r.onStatic() {
 		if err := r.store.SaveFence(r.self.Instance, r.nodeList.fence); err != nil {
 			return err
 		}
 	}
-	report("archiving the old data")
-	if _, err := datadir.Archive(r.Job.Dirs, "replaced", time.Now()); err != nil {
+	if err := r.discardBuild(); err != nil {
 		return err
 	}
-	unlock()
-	return r.startAgent(ctx, report)
+	// A node without data joins on its own, so its new member can have started since the last check.
+	if data, _ := datadir.Inspect(r.Job.Dirs); data.Cluster != r.joins {
+		report("archiving the old data")
+		if _, err := datadir.Archive(r.Job.Dirs, "replaced", time.Now()); err != nil {
+			return err
+		}
+	}
+	if err := r.startAgent(ctx, report); err != nil {
+		return err
+	}
+	return r.enter(record.PhaseJoining)
+}
+
+// discardBuild frees the space of a snapshot's copy that this node will not install.
+func (r *Restore) discardBuild() error {
+	job, err := rebuild.Interrupted(r.Job.Dirs)
+	if job == nil || job.Why != whyRestore {
+		return err
+	}
+	return rebuild.Discard(r.Job.Dirs)
 }

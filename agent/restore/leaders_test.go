@@ -36,6 +36,9 @@ func TestReportedLeader(t *testing.T) {
 		if err := r.store.Save(model.Record{Instance: "a", Member: 1, Cluster: 9, Voters: []model.Voter{{Member: 2, Instance: c.agent, PeerURL: "http://127.0.0.1:2380"}}}); err != nil {
 			t.Fatal(err)
 		}
+		var err error
+		r.seen.reports, err = r.readAgents(t.Context())
+		must(t, err)
 		wantError(t, name, r.checkOthers(t.Context(), Options{OthersStopped: true}), c.want)
 		agent.Close()
 	}

@@ -16,10 +16,7 @@ import (
 // checkOthers returns an error if the old cluster runs on other machines, or if they can start it again.
 // The package oldcluster has the rule.
 func (r *Restore) checkOthers(ctx context.Context, o Options) error {
-	reports, err := r.readAgents(ctx)
-	if err != nil {
-		return err
-	}
+	reports := r.seen.reports
 	if err := r.checkNoLeader(reports); err != nil {
 		return err
 	}

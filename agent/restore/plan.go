@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/reserve"
 	"github.com/quorumd/quorumd/agent/restore/internal/source"
 	"github.com/quorumd/quorumd/agent/shell"
@@ -24,6 +26,37 @@ import (
 
 // Plan checks whether the snapshot can be restored on this node now.
 func Plan(ctx context.Context, cfg config.Config, open OpenPlatform, o Options) (*Restore, error) {
+	saved, err := record.Store{Dir: cfg.StateDir}.LoadRestore()
+	if err != nil && !errors.Is(err, fs.ErrPermission) { // a later step needs root, too
+		return nil, err
+	}
+	var snapshot *source.Snapshot
+	if !o.repeats(saved) { // a wrong argument is the most likely error, so report it first
+		if snapshot, err = openForPlan(ctx, cfg, o); err != nil {
+			return nil, err
+		}
+	} else if o.Moment != nil && !saved.Data.Time.IsZero() { // an age such as 10m would now select a later moment
+		same := *o.Moment
+		same.Time = saved.Data.Time
+		o.Moment, o.Selection, o.Command = &same, saved.Data.Selection, saved.Command
+	}
+	r, err := openRestore(ctx, cfg, open, o)
+	if err != nil {
+		if snapshot != nil {
+			snapshot.Close()
+		}
+		return nil, err
+	}
+	r.snapshot, r.options = snapshot, o
+	if err := r.plan(ctx, o); err != nil {
+		r.Close()
+		return nil, err
+	}
+	return r.planWith(ctx, o.Command, r.checkRestore)
+}
+
+// openForPlan returns the checked snapshot that the options select.
+func openForPlan(ctx context.Context, cfg config.Config, o Options) (*source.Snapshot, error) {
 	dataDir := cmp.Or(o.DataDir, cfg.Etcd.DataDir)
 	guard := reserve.Guard{Data: dataDir, Use: model.EssentialFile}
 	if o.DryRun { // etcd runs, and needs its reserve
@@ -35,22 +68,7 @@ func Plan(ctx context.Context, cfg config.Config, open OpenPlatform, o Options) 
 	if errors.Is(err, rebuild.ErrInUse) && filepath.Clean(o.Snapshot) == filepath.Clean(cfg.Etcd.DataDir) {
 		return nil, fmt.Errorf("%w. To stop this node's etcd, run: %s", err, stopForRestore)
 	}
-	if err != nil {
-		return nil, err
-	}
-	r, err := openRestore(ctx, cfg, open, o)
-	if err != nil {
-		snapshot.Close()
-		return nil, err
-	}
-	r.snapshot, r.Contents, r.Entry, r.Backup = snapshot, snapshot.Contents, snapshot.Entry, snapshot.Backup
-	r.Replayed = snapshot.Replayed
-	r.dryRun = o.DryRun
-	if err := r.plan(ctx, o); err != nil {
-		r.Close()
-		return nil, err
-	}
-	return r, nil
+	return snapshot, err
 }
 
 // tempDirs returns the possible directories for an unpacked snapshot. /tmp is not among them, because
@@ -75,12 +93,6 @@ func resumes(old *rebuild.Job, next rebuild.Job) (j rebuild.Job, ok bool) {
 
 // plan checks everything that could prevent the restore, and prepares the job.
 func (r *Restore) plan(ctx context.Context, o Options) error {
-	version := &units.EtcdVersion{Unit: r.cfg.Etcd.Unit, Command: r.cfg.Etcd.VersionCommand, Services: r.conn}
-	if installed, err := version.Version(ctx); err != nil {
-		return fmt.Errorf("%w. For example, write this line to %s: etcd: {version_command: [/usr/bin/etcd, --version]}", err, config.DefaultPath)
-	} else if rebuild.Newer(r.Contents.Version, installed) {
-		return fmt.Errorf("the snapshot is from etcd %s, but etcd %s is installed: install the newer etcd first", r.Contents.Version, installed)
-	}
 	dirs, err := r.unit.Dirs().FindForStart(ctx)
 	if err != nil {
 		return err
@@ -93,10 +105,64 @@ func (r *Restore) plan(ctx context.Context, o Options) error {
 	if err := r.checkMounted(); err != nil {
 		return err
 	}
-	r.Job = member.NewCluster(dirs, r.self, "restored-"+rand.Text(), "restore")
+	if err := r.chooseData(ctx, dirs, o); err != nil || r.Started {
+		return err
+	}
+	if r.Continues {
+		return r.checkOldCluster(ctx, o)
+	}
+	version := &units.EtcdVersion{Unit: r.cfg.Etcd.Unit, Command: r.cfg.Etcd.VersionCommand, Services: r.conn}
+	if installed, err := version.Version(ctx); err != nil {
+		return fmt.Errorf("%w. For example, write this line to %s: etcd: {version_command: [/usr/bin/etcd, --version]}", err, config.DefaultPath)
+	} else if rebuild.Newer(r.Contents.Version, installed) {
+		return fmt.Errorf("the snapshot is from etcd %s, but etcd %s is installed: install the newer etcd first", r.Contents.Version, installed)
+	}
+	r.Job = member.NewCluster(dirs, r.self, "restored-"+rand.Text(), whyRestore)
 	r.Job.Snapshot, r.Job.Source, r.Job.NoChecksum = r.snapshot.Path, r.snapshot.ID(), r.snapshot.NoChecksum || r.snapshot.Private()
 	r.Job.DropLeases = o.DropLeases
 	return r.checkJob(ctx, o)
+}
+
+// chooseData continues the saved restore if the options mean its data. Otherwise it takes the snapshot.
+func (r *Restore) chooseData(ctx context.Context, dirs datadir.Dirs, o Options) (err error) {
+	if r.snapshot == nil {
+		repeats := o.repeats(r.saved)
+		if repeats && o.changesWithRestore() && r.continueSaved(ctx, dirs) {
+			return nil
+		}
+		if r.snapshot, err = openForPlan(ctx, r.cfg, o); err != nil {
+			if !repeats || ctx.Err() != nil || !r.continueSaved(ctx, dirs) {
+				return err
+			}
+			o.Report("continuing with the data that the interrupted command has read, because of this error: " + err.Error())
+			return nil
+		}
+	}
+	s := r.snapshot
+	r.Contents, r.Entry, r.Backup, r.Replayed = s.Contents, s.Entry, s.Backup, s.Replayed
+	if r.hasChosen(s.ID(), o) && !o.DryRun {
+		r.continueSaved(ctx, dirs)
+	}
+	return nil
+}
+
+// checkRestore is the check that a restore repeats after its question.
+func (r *Restore) checkRestore(ctx context.Context) ([]string, error) {
+	if r.options.DryRun || r.Started {
+		return nil, nil
+	}
+	if err := cmp.Or(r.checkMounted(), r.checkNoRival(0)); err != nil {
+		return nil, err
+	}
+	facts := r.otherClusters(0)
+	if !r.Continues && !r.snapshot.Private() {
+		info, err := os.Stat(r.snapshot.Path)
+		if err != nil {
+			return nil, err
+		}
+		facts = append(facts, fmt.Sprintf("%s has %d bytes, and was written at %s", r.snapshot.Path, info.Size(), info.ModTime().UTC().Format(time.RFC3339Nano)))
+	}
+	return facts, r.checkOthers(ctx, r.options)
 }
 
 // checkJob returns an error if the job must not run now. It replaces the job with an interrupted one
@@ -109,8 +175,9 @@ func (r *Restore) checkJob(ctx context.Context, o Options) error {
 	}
 	job, resumed := resumes(old, r.Job)
 	if resumed {
-		r.Job, o.OtherCluster = job, true
+		r.Job = job
 	}
+	o.OtherCluster = o.OtherCluster || resumed || r.hasChosen(r.Job.Source, o)
 	if err := r.judgeData(ctx, o); err != nil {
 		return err
 	}
@@ -134,7 +201,7 @@ func (r *Restore) checkMounted() error {
 	return fmt.Errorf("etcd's data is behind %s, which is not mounted: mount it, and repeat this command; if the mount no longer exists, run: quorumd explain %s", path, model.AwaitMount)
 }
 
-// checkOldCluster returns an error if the old cluster still serves, or could start again.
+// checkOldCluster returns an error if the old cluster still serves.
 func (r *Restore) checkOldCluster(ctx context.Context, o Options) error {
 	if o.DryRun {
 		return nil
@@ -148,7 +215,8 @@ func (r *Restore) checkOldCluster(ctx context.Context, o Options) error {
 	if err := r.checkLost(ctx); err != nil {
 		return err
 	}
-	return r.checkOthers(ctx, o)
+	// A member that has returned during that wait has not had the time for an election.
+	return r.checkStillAlone(ctx, 0)
 }
 
 // electionTime is longer than an election of etcd.
@@ -163,13 +231,12 @@ func (r *Restore) checkLost(ctx context.Context) error {
 		return err
 	}
 	defer client.Close()
-	client.SetEndpoints(append(r.memberURLs, r.self.ClientURL))
+	client.SetEndpoints(r.clientURLs())
 	for until := time.Now().Add(electionTime); ; {
 		list, err := client.Members(ctx)
 		switch {
 		case err == nil:
-			return fmt.Errorf("cluster %s is healthy: a restore would replace its data with older data. If you want that, first run this on each other node: %s. "+
-				"Then run this here: %s, and repeat this command with --others-stopped", list.Cluster, r.disableCommands(), r.stopCommand())
+			return r.refuseHealthy(list.Cluster)
 		case etcd.Classify(err) == etcd.Inconclusive:
 			return fmt.Errorf("the cluster may be healthy, because its members reject this request: %w. Correct the certificates or the password in %s. If the cluster is lost, run this on all nodes first: %s",
 				err, config.DefaultPath, r.stopCommand())

@@ -5,6 +5,10 @@
 // The package oldcluster has that rule. [Restore.Run] then builds a new cluster from the snapshot. On
 // the other nodes, [PlanRejoin] and [Restore.Rejoin] archive the old data, so that the agent joins the
 // new cluster. [Restore.Pause] stops these nodes before, and [Restore.Resume] takes that back.
+//
+// Each step saves a [record.Phase] before it changes the node, so a repeated command continues, and [Status] can
+// name the next step. A plan ages while its question waits. So the caller excludes other commands, calls
+// [Restore.ExcludeAgent], and compares the facts of [Restore.Check] before it acts.
 package restore
 
 import (
@@ -44,6 +48,10 @@ type Options struct {
 	// Unit and DataDir are etcd's unit and data directory on a machine without the agent. If they are
 	// empty, the restore finds them itself, or refuses.
 	Unit, DataDir string
+
+	// Selection is how the operator has named the data. A command with the same one continues an interrupted restore.
+	// Command is the whole command line, with an absolute time, which the status advises after an interruption.
+	Selection, Command string
 
 	Stdin io.Reader
 	// Store opens the backup store at a URL, or the configured one if the URL is empty.
@@ -90,10 +98,28 @@ type Restore struct {
 	// missing certificate. It is nil if etcd is healthy.
 	Unchecked error
 
-	// saved is how far this node has come.
-	saved record.Restore
+	// Continues is set if the restore uses the complete data of an interrupted one. Contents then has only the
+	// revision and the members.
+	Continues bool
+	// Started is set if an earlier command has already handed this node's new member to the agent or to systemd.
+	// Nothing is then left to change.
+	Started bool
 
-	dryRun   bool
+	// saved is how far this node has come, and found how far it had come before this command.
+	saved, found record.Restore
+	// command repeats the planned step. check is its check, and planned has the first result.
+	command string
+	check   func(context.Context) ([]string, error)
+	planned []string
+	options Options
+	seen    survey
+	// joins is the cluster that Rejoin joins.
+	joins model.ClusterID
+	// vouchedFor are this node and those about which --cancel has asked the operator.
+	vouchedFor []model.InstanceID
+	// agentLock is nil unless the agent is excluded.
+	agentLock *record.Lock
+
 	cfg      config.Config
 	open     OpenPlatform
 	conn     *units.Conn
@@ -122,6 +148,7 @@ func (r *Restore) Close() {
 	if r.aws != nil {
 		r.aws.Close()
 	}
+	r.admitAgent()
 	r.conn.Close()
 }
 

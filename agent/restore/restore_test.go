@@ -64,7 +64,7 @@ func TestRestoreNeedsLostCluster(t *testing.T) {
 func TestRejoinNeedsRestoredCluster(t *testing.T) {
 	r := &Restore{cfg: config.Default(), self: model.Self{Instance: "i-1"}, group: model.Group{ClusterTag: "8"}}
 	for cluster, want := range map[model.ClusterID]string{8: "no restored cluster has replaced", 9: "no member of cluster 8 serves"} {
-		if err := r.checkReplaced(t.Context(), model.Data{Cluster: cluster}); err == nil || !strings.Contains(err.Error(), want) {
+		if err := r.checkReplaced(model.Data{Cluster: cluster}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("checkReplaced returned %v for data from cluster %s, want an error with %q", err, cluster, want)
 		}
 	}

@@ -7,70 +7,98 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/shell"
+	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/lifecycle"
-	"github.com/quorumd/quorumd/units"
 )
 
-// Run restores the snapshot, starts etcd and waits until etcd serves. After an error, the operator
-// can repeat the command, which then continues the restore.
+// Run is [Restore.Start] and [Restore.Await].
 func (r *Restore) Run(ctx context.Context, report func(string)) error {
-	if r.dryRun {
-		return errors.New("a dry run has not checked that the old cluster is lost")
-	}
-	unlock, err := r.stop(ctx, report)
-	if err != nil {
+	if err := r.Start(ctx, report); err != nil {
 		return err
 	}
-	defer unlock()
+	return r.Await(ctx, report)
+}
+
+// Start restores the snapshot, and lets etcd start. After an error, the operator can repeat the command, which then
+// continues the restore.
+func (r *Restore) Start(ctx context.Context, report func(string)) error {
+	if r.options.DryRun {
+		return errors.New("a dry run has not checked that the old cluster is lost")
+	}
+	cluster, _, err := r.Job.IDs()
+	if err != nil || r.Started {
+		return err
+	}
+	if err := r.stop(ctx, report); err != nil {
+		return err
+	}
+	if !r.Continues {
+		if err := r.build(ctx, cluster, report); err != nil {
+			return err
+		}
+	}
+	if err := r.install(ctx, cluster, report); err != nil {
+		return err
+	}
+	if !r.Managed {
+		if err := r.enter(record.PhaseStarting); err != nil {
+			return err
+		}
+		report("starting " + r.cfg.Etcd.Unit)
+		return r.start(ctx, r.cfg.Etcd.Unit)
+	}
+	if err := r.startAgent(ctx, report); err != nil {
+		return err
+	}
+	if err := r.checkStillAlone(ctx, cluster); err != nil {
+		return err
+	}
+	return r.enter(record.PhaseStarting)
+}
+
+// build writes the new data next to the old data. That can take minutes, so it ends with another check.
+func (r *Restore) build(ctx context.Context, cluster model.ClusterID, report func(string)) error {
+	phase := record.PhaseBuilding
+	if gaveUpData(r.saved.Phase) { // for other data, or to join
+		phase = record.PhaseReplacing
+	}
+	r.saved.Data = r.chosenData(ctx)
+	if err := r.enter(phase); err != nil {
+		return err
+	}
 	if err := r.unit.Dirs().Prepare(ctx, r.Job.Dirs); err != nil {
 		return err
 	}
-	if err := rebuild.RunChild(ctx, r.Job, report); err != nil {
+	if err := rebuild.BuildInChild(ctx, r.Job, report); err != nil {
 		return err
 	}
-	if r.Managed {
-		if err := r.prepareAgent(ctx, report); err != nil {
-			return err
-		}
-		unlock()
-		err = r.startAgent(ctx, report)
-	} else {
-		report("starting " + r.cfg.Etcd.Unit)
-		err = r.start(ctx, r.cfg.Etcd.Unit)
-	}
-	if err != nil {
-		return err
-	}
-	report("waiting until etcd serves")
-	return r.await(ctx)
+	return r.checkStillAlone(ctx, cluster)
 }
 
-// stop stops the agent and etcd. Until unlock is called, the agent cannot start again.
-func (r *Restore) stop(ctx context.Context, report func(string)) (unlock func(), err error) {
-	unlock = func() {}
-	if r.Managed {
-		report("stopping " + units.AgentUnit)
-		if err := r.conn.Stop(ctx, units.AgentUnit); err != nil {
-			return nil, err
-		}
-		lock, err := r.store.Lock()
-		if err != nil {
-			return nil, err
-		}
-		unlock = func() { _ = lock.Close() } // unlock can be called twice
+// install archives the old data, and makes the new data this node's own. Each of its steps can be repeated.
+func (r *Restore) install(ctx context.Context, cluster model.ClusterID, report func(string)) error {
+	r.saved.Cluster, r.saved.Data.Token = cluster, r.Job.Token
+	if tagged := r.group.TagID(); !r.onStatic() && tagged != cluster {
+		r.saved.Data.Replaces = cmp.Or(r.saved.Data.Replaces, tagged)
 	}
-	report("stopping " + r.cfg.Etcd.Unit)
-	if err := r.unit.Stop(ctx, model.StopEtcd{Pause: !r.Managed}); err != nil {
-		unlock()
-		return nil, err
+	if err := r.enter(record.PhaseReplacing); err != nil {
+		return err
 	}
-	return unlock, nil
+	if err := rebuild.RunChild(ctx, r.Job, report); err != nil || !r.Managed {
+		return err
+	}
+	if r.Continues {
+		if err := r.Job.RaiseAgain(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.prepareAgent(ctx, report); err != nil {
+		return err
+	}
+	return r.enter(record.PhaseRestored)
 }
 
 // prepareAgent writes the new cluster's id to the group's tag or to the fence, and then saves the new
@@ -138,73 +166,4 @@ func (r *Restore) replaceTag(ctx context.Context, cluster model.ClusterID) error
 		case <-time.After(time.Second):
 		}
 	}
-}
-
-// await waits until the new member serves. If this command cannot send requests to etcd, await only
-// waits until etcd uses the new data, and sets r.Unchecked.
-func (r *Restore) await(ctx context.Context) error {
-	client, err := r.client()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	for {
-		final, err := r.checkStarted(ctx, client)
-		if final {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("the data is restored in %s, but etcd does not serve it yet (%s): %w", r.Job.Dirs.Data, shell.Command("journalctl -u", r.cfg.Etcd.Unit), err)
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
-}
-
-// checkStarted returns an error if etcd does not serve the restored data. final is false if the
-// result can still change.
-func (r *Restore) checkStarted(ctx context.Context, client *etcd.Client) (final bool, err error) {
-	unit, dir := r.cfg.Etcd.Unit, r.Job.Dirs.Data
-	want, _, err := r.Job.IDs()
-	if err != nil {
-		return true, err
-	}
-	s, err := r.conn.State(ctx, unit)
-	if staysStopped := err == nil && s.Stopped() && s.JobID == 0; staysStopped && !r.Managed {
-		return true, fmt.Errorf("the data is restored in %s, but etcd has exited: to see why, run: %s", dir, shell.Command("journalctl -u", unit))
-	}
-	h, err := model.Health{}, errors.New(unit+" sets no client URL")
-	if r.self.ClientURL != "" {
-		h, err = client.Probe(ctx, r.self.ClientURL)
-	}
-	switch {
-	case etcd.Classify(err) == etcd.Inconclusive:
-		if runs, _ := datadir.InUse(dir); runs { // after an error, runs is false, and the caller retries
-			r.Unchecked = err
-			return true, nil
-		}
-		return false, err
-	case err != nil:
-		return false, err
-	case h.Cluster != want:
-		return true, r.stopWrongCluster(ctx, h.Cluster)
-	case !h.Serves:
-		return false, errors.New("the member has no leader")
-	}
-	return true, nil
-}
-
-// stopWrongCluster stops an etcd that has started without the restored data, because clients must
-// not write to it. It returns an error that explains this.
-func (r *Restore) stopWrongCluster(ctx context.Context, started model.ClusterID) error {
-	remedy := "repeat this command with --data-dir and --other-cluster"
-	if r.Managed {
-		remedy = "set etcd.data_dir in " + config.DefaultPath + ", and repeat this command with --other-cluster"
-	}
-	unlock, err := r.stop(ctx, func(string) {})
-	if err == nil {
-		unlock()
-	}
-	return errors.Join(fmt.Errorf("the data is restored in %s, but etcd uses another directory, and has started cluster %s. Keep etcd stopped. Find etcd's directory, then %s",
-		r.Job.Dirs.Data, started, remedy), err)
 }

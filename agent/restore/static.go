@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/static"
 )
 
@@ -21,44 +19,13 @@ import (
 
 // nodeList is what a restore knows about the other nodes of the list.
 type nodeList struct {
+	platform *static.Platform
 	// nodes has the addresses of all nodes of the list.
 	nodes map[model.InstanceID]model.Instance
 	// reports has the reports of the agents that have responded.
 	reports map[model.InstanceID]model.Peer
 	// fence is what this node's fence becomes. Its field Replaced is known before its field Cluster.
 	fence model.Fence
-}
-
-// identifyStatic reads the list, this node's fence, and the reports of the other agents.
-func (r *Restore) identifyStatic(ctx context.Context, p *static.Platform, rec model.Record) (err error) {
-	if r.group, err = p.Group(ctx); err != nil {
-		return err
-	}
-	nodes, err := p.Instances(ctx, r.group.Fleet())
-	if err != nil {
-		return err
-	}
-	certs, err := r.certificates()
-	if err != nil {
-		return err
-	}
-	agents := peer.Reader{Client: peer.NewClient(certs.Peer), URL: r.cfg.AgentURL}
-	r.nodeList = &nodeList{nodes: nodes, reports: map[model.InstanceID]model.Peer{}}
-	for id, n := range nodes {
-		r.memberURLs = append(r.memberURLs, r.cfg.Etcd.ClientURL(cmp.Or(n.ClientHost, n.Address)))
-		r.agentHosts = append(r.agentHosts, n.Address)
-		if id == r.self.Instance {
-			continue
-		}
-		once, cancel := context.WithTimeout(ctx, agentTimeout)
-		if report, err := agents.Peer(once, n.Address); err == nil {
-			r.nodeList.reports[id] = report
-			r.memberURLs = append(r.memberURLs, report.ClientURL)
-		}
-		cancel()
-	}
-	r.memberURLs = append(r.memberURLs, rec.Endpoints...)
-	return r.checkSameList()
 }
 
 // checkSameList returns an error if an agent has another list. This node could then overlook a node
@@ -148,7 +115,7 @@ func (r *Restore) fenceCluster(ctx context.Context, cluster model.ClusterID, rep
 	}
 	lost := slices.DeleteFunc([]model.ClusterID{r.planFence(rec)}, func(c model.ClusterID) bool { return c == 0 || c == cluster })
 	f := &r.nodeList.fence
-	*f = f.Replacing(r.ownSource(ctx))
+	*f = f.Replacing(r.saved.Data.Replaces)
 	f.Cluster, f.Replaced = cluster, slices.DeleteFunc(f.Replaced, func(c model.ClusterID) bool { return c == cluster }) // the command can be repeated
 	report("saving that this node belongs to cluster " + cluster.String())
 	if err := r.store.SaveFence(r.self.Instance, *f); err != nil || r.cfg.Backup.URL == "" {
@@ -201,19 +168,4 @@ func (r *Restore) chooseCluster(data model.Data, serves func(clientURL string) m
 	all.Cluster = found[0]
 	r.nodeList.fence = all
 	return nil
-}
-
-// checkStaticRejoin calls chooseCluster with real requests to etcd.
-func (r *Restore) checkStaticRejoin(ctx context.Context, data model.Data) error {
-	client, err := r.client()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	return r.chooseCluster(data, func(clientURL string) model.ClusterID {
-		if h, err := client.Probe(ctx, clientURL); err == nil && h.Serves {
-			return h.Cluster
-		}
-		return 0
-	})
 }

@@ -78,6 +78,7 @@ func TestOthersOnStatic(t *testing.T) {
 func TestRestoreMovesFence(t *testing.T) {
 	for _, own := range []model.Fence{fenceOf(1), fenceOf(9, 1)} { // the second is from an interrupted restore
 		r := onListA(t, own, model.Peer{Instance: "b", Fence: fenceOf(3, 2)})
+		r.saved.Data = r.chosenData(t.Context())
 		if err := r.fenceCluster(t.Context(), 9, func(string) {}); err != nil {
 			t.Fatal(err)
 		}
@@ -123,6 +124,7 @@ func TestNewMachineFencesSource(t *testing.T) {
 				}
 				r.snapshot.Store = store
 			}
+			r.saved.Data = r.chosenData(t.Context())
 			if err := r.fenceCluster(t.Context(), 9, func(string) {}); err != nil {
 				t.Fatal(err)
 			}

@@ -23,9 +23,13 @@ func (r *Restore) recordSuccessor(ctx context.Context, id model.ClusterID) (lost
 	if r.cfg.Backup.URL == "" {
 		return nil, nil
 	}
+	group := r.group
+	if old := r.saved.Data.Replaces; old != 0 { // an interrupted command can have written the tag already
+		group.ClusterTag = old.String()
+	}
 	// Without the store, only this node's own member proves that the tag is no copy.
 	rec, _ := r.store.Load() // the restore has already returned this error
-	if own := rec.Instance == r.self.Instance && rec.Cluster == r.group.TagID(); own && rec.Cluster != 0 {
+	if own := rec.Instance == r.self.Instance && rec.Cluster == group.TagID(); own && rec.Cluster != 0 {
 		lost = append(lost, rec.Cluster)
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
@@ -44,7 +48,7 @@ func (r *Restore) recordSuccessor(ctx context.Context, id model.ClusterID) (lost
 	}
 	self := r.self
 	self.ClusterName, lost = cmp.Or(r.cfg.Cluster, etcd.KeyName(cmp.Or(r.group.ClusterName, r.group.Name))), nil
-	if old := policy.ReplacedByRestore(self, r.group, region, h); old != 0 && old != id {
+	if old := policy.ReplacedByRestore(self, group, region, h); old != 0 && old != id {
 		lost = append(lost, old)
 	}
 	return lost, r.record(ctx, store, id, self.ClusterName, lost)

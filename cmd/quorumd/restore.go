@@ -47,8 +47,9 @@ Keys with leases return, too, such as the locks of other programs. The command l
 before it asks. --drop-leases removes them and all leases, as if they had expired.
 
 Nothing is deleted. The old data stays next to the new data, in a directory whose name ends
-in .archive. If a command is interrupted, run it again to continue. The revisions of the new
-cluster are above those of all earlier clusters, so that clients notice the change.
+in .archive. If a command is interrupted, run it again to continue. 'quorumd status' names
+each node's next step, also while its agent is stopped. The revisions of the new cluster are
+above those of all earlier clusters, so that clients notice the change.
 
 The command also works without quorumd's agent, for example outside AWS. It then reads the
 member's name, URLs and directories from etcd's unit. After the restore, add the other
@@ -103,6 +104,7 @@ members yourself with 'etcdctl member add'.`,
 		if o.Moment == nil {
 			o.Snapshot = args[0]
 		}
+		o.Selection, o.Command = repeatedCommand(f, o)
 		return a.restore(ctx, o, commandAfterDryRun(f, o), yes, output.value == "json")
 	}
 	return cmd
@@ -144,14 +146,19 @@ func (a *app) restore(ctx context.Context, o restore.Options, command string, ye
 		return seen.withOtherNodes(err)
 	}
 	defer r.Close()
-	if unread = a.previewRestore(ctx, cfg, r, o, unread); o.DryRun {
+	if r.Continues {
+		a.ui.say("%s", r.DescribeRepeat())
+	} else if unread = a.previewRestore(ctx, cfg, r, o, unread); o.DryRun {
 		return cmp.Or(a.ui.dryRun(r, command, asJSON), unread)
 	}
-	if err := a.confirmRestore(ctx, o.Snapshot, yes); err != nil {
-		return err
+	if !r.Started {
+		ask := func(ctx context.Context) error { return a.confirmRestore(ctx, o.Snapshot, yes) }
+		if err := askAndAct(ctx, a.restoreStep(cfg, r, ask, r.Start)); err != nil {
+			return err
+		}
 	}
-	if err := r.Run(ctx, a.step); err != nil {
-		return err
+	if err := r.Await(ctx, a.step); err != nil {
+		return unfinished(ctx, err)
 	}
 	cluster, member, err := r.Job.IDs()
 	if err != nil {
@@ -211,11 +218,15 @@ func (a *app) rejoin(ctx context.Context, yes bool) error {
 		return err
 	}
 	defer r.Close()
-	a.ui.say("If you continue, this node's data in %s is archived, and the node joins the restored cluster.", r.Job.Dirs.Data)
-	if err := a.ui.confirm(ctx, yes); err != nil {
+	if r.Started {
+		_, err = fmt.Fprintln(a.ui.out, "Nothing was changed, because this node has already joined the restored cluster, or is joining it. To watch the progress, run: quorumd status --watch")
 		return err
 	}
-	if err := r.Rejoin(ctx, a.step); err != nil {
+	ask := func(ctx context.Context) error {
+		a.ui.say("If you continue, this node's data in %s is archived, and the node joins the restored cluster.", r.Job.Dirs.Data)
+		return a.ui.confirm(ctx, yes)
+	}
+	if err := askAndAct(ctx, a.restoreStep(cfg, r, ask, r.Rejoin)); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintln(a.ui.out, "The node joins the restored cluster. To watch the progress, run: quorumd status --watch")

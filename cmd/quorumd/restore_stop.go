@@ -45,13 +45,15 @@ func (a *app) stopForRestore(ctx context.Context, cfg config.Config, yes bool) e
 	}
 	defer r.Close()
 	a.ui.say("If you continue, the agent and etcd stop on this node, and stay stopped after a reboot. The cluster is down as soon as half of its members are stopped. No data is changed.")
-	if err := a.ui.confirm(ctx, yes); err != nil {
+	ask := func(ctx context.Context) error { return a.ui.confirm(ctx, yes) }
+	if err := askAndAct(ctx, a.restoreStep(cfg, r, ask, r.Pause)); err != nil {
 		return err
 	}
-	if err := r.Pause(ctx, a.step); err != nil {
-		return fmt.Errorf("%w; repeat this command, or undo it with: quorumd restore --cancel", err)
+	instead := "To continue with the old data instead, run: quorumd restore --cancel"
+	if !r.CanCancel() {
+		instead = "An unfinished restore has already given up this node's old data. To finish it instead, run: quorumd status"
 	}
-	_, err = fmt.Fprintln(a.ui.out, "Stopped. After another node has restored the data, run here: quorumd restore --join\nTo continue with the old data instead, run: quorumd restore --cancel")
+	_, err = fmt.Fprintln(a.ui.out, "Stopped. After another node has restored the data, run here: quorumd restore --join\n"+instead)
 	return err
 }
 
@@ -61,22 +63,36 @@ func (a *app) cancelRestore(ctx context.Context, cfg config.Config, yes bool) er
 		return err
 	}
 	defer r.Close()
-	if nodes := r.Unasked(); len(nodes) > 0 {
-		a.ui.say("No agent responds on %s. If you have already run the restore there, do not continue: two clusters would serve at the same time.", clean(model.ListOf(nodes)))
-		if err := a.ui.confirm(ctx, yes); err != nil {
-			return err
+	ask := func(ctx context.Context) error {
+		nodes := r.Unasked()
+		if len(nodes) == 0 {
+			return nil
 		}
+		a.ui.say("No agent responds on %s. If you have already run the restore there, do not continue: two clusters would serve at the same time.", clean(model.ListOf(nodes)))
+		return a.ui.confirm(ctx, yes)
 	}
-	seen, err := r.Resume(ctx, a.step)
-	if err != nil {
+	var seen restore.Resumed
+	step := a.restoreStep(cfg, r, ask, func(ctx context.Context, report func(string)) (err error) {
+		seen, err = r.Release(ctx, report)
+		return err
+	})
+	step.excludeAgent = nil // the phase holds the agent, or there is nothing to cancel
+	if err := askAndAct(ctx, step); err != nil {
 		return err
 	}
-	text := "The member serves again, with its old data."
+	if seen.Serves, err = r.AwaitResumed(ctx, a.step); err != nil {
+		return err
+	}
+	data := "its old data"
+	if seen.Restored != 0 {
+		data = "the data of the restored cluster " + seen.Restored.String() + ", as before it was stopped"
+	}
+	text := "The member serves again, with " + data + "."
 	switch {
 	case seen.WasRunning:
 		text = "This node was not stopped, so there was nothing to cancel. The command never brings back data that a restore has replaced."
 	case !seen.Serves:
-		text = "etcd runs again with its old data, but does not serve yet. Run this command on each other node that you have stopped."
+		text = "etcd runs again with " + data + ", but does not serve yet. Run this command on each other node that you have stopped."
 	}
 	_, err = fmt.Fprintln(a.ui.out, text)
 	return err

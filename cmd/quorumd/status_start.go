@@ -20,12 +20,15 @@ const (
 	agentDecides agentState = iota
 	// agentWaits means that the agent runs, but its loop has not begun.
 	agentWaits
-	// agentFails means that the agent has exited with an error.
+	// agentFails means that the agent has exited with an error, or that a restore keeps it from its work.
 	agentFails
 )
 
 // readState is like readReport, but also has a result if this node's agent has made no decision.
 func (a *app) readState(ctx context.Context, f statusFlags, read statusFunc, client *http.Client) (report, error) {
+	if r, isUnfinished := a.restoreReport(ctx, f); isUnfinished {
+		return r, nil
+	}
 	r, err := readReport(ctx, read, client)
 	if err != nil {
 		return a.beforeDecision(ctx, f, err)

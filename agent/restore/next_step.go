@@ -1,0 +1,91 @@
+package restore
+
+import (
+	"context"
+	"errors"
+
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/agent/record"
+)
+
+// Status returns the first two lines of quorumd status for a node that a restore holds. It needs no agent, and
+// changes nothing.
+func Status(ctx context.Context, cfg config.Config, open OpenPlatform, saved record.Restore) peer.Cluster {
+	text := describePhase(saved)
+	if process := (record.Store{Dir: cfg.StateDir}).RunningCommand(); process != "" {
+		return peer.RestoreUnfinished(text, advise(problem.AwaitCommand, say.Detail(process)))
+	}
+	at := standing{saved: saved}
+	if err := at.observe(ctx, cfg, open); err != nil {
+		text += "; the other nodes cannot be checked: " + err.Error()
+	}
+	return peer.RestoreUnfinished(text, at.nextStep())
+}
+
+// standing has the facts from which the next step follows. They come from the checks of the commands themselves, so
+// that the status advises no command that would refuse.
+type standing struct {
+	saved record.Restore
+	self  model.InstanceID
+	seen  survey
+	// joins is the cluster that --join would join, or 0.
+	joins model.ClusterID
+	// isReplaced reports whether --cancel would refuse because of another cluster.
+	isReplaced bool
+}
+
+func (s *standing) observe(ctx context.Context, cfg config.Config, open OpenPlatform) error {
+	r, err := openRestore(ctx, cfg, open, Options{})
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	if !r.Managed {
+		return nil
+	}
+	rec, err := r.store.Load()
+	data, unknown := r.ownData(ctx)
+	if err = errors.Join(err, unknown); err != nil {
+		return err
+	}
+	s.self, s.seen, s.isReplaced = r.self.Instance, r.seen, r.checkOnlyCluster(rec.Cluster) != nil
+	s.joins, _ = r.clusterToJoin(data) // 0 if there is none
+	return nil
+}
+
+var advise = model.Config{}.Advise
+
+func (s standing) nextStep() model.NextStep {
+	there := func(step *problem.Step, o otherNode) model.NextStep { return advise(step, say.Node(o.name)).On(o.name) }
+	phase, command := s.saved.Phase, s.saved.Command
+	serving, otherServes := s.seen.find(func(o otherNode) bool { return o.serves != 0 })
+	founder, otherFounds := s.seen.find(func(o otherNode) bool { return founds(o.phase) })
+	rival, hasRival := s.seen.find(isRival)
+	restoresHere := command != stopForRestore && command != joinRestored && command != cancelRestore
+	repeat := advise(problem.ContinueRestore, say.Command(command)).On(s.self)
+	switch {
+	case s.joins != 0:
+		return advise(problem.JoinRestored, say.ID(s.joins)).On(s.self)
+	case founds(phase) && otherServes:
+		return there(problem.StopServing, serving)
+	case founds(phase) && hasRival:
+		return there(problem.StopRival, rival)
+	case founds(phase) && command == "":
+		return advise(problem.RestoreAgain).On(s.self)
+	case founds(phase), phase == record.PhaseStopping && command == stopForRestore:
+		return repeat
+	case otherFounds:
+		return there(problem.FinishThere, founder)
+	case restoresHere && !otherServes && !hasRival:
+		return repeat
+	case gaveUpData(phase), s.isReplaced:
+		return advise(problem.FindRestored)
+	case phase == record.PhaseResuming:
+		return repeat
+	}
+	return advise(problem.RestoreOrCancel).On(s.self)
+}
