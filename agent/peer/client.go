@@ -33,6 +33,9 @@ var ErrStalled = errors.New("the agent responds but its main loop is stalled")
 // ErrUnreachable means that the agent did not respond.
 var ErrUnreachable = errors.New("the agent cannot be reached")
 
+// ErrUndecided means that the agent responds, but its main loop has not begun.
+var ErrUndecided = errors.New("the agent is running, but has not made a decision yet")
+
 // ErrInconclusive means that a request failed because of a certificate on either side, or because
 // only one side uses TLS. The agent itself may be healthy.
 var ErrInconclusive = model.ErrInconclusive

@@ -40,6 +40,21 @@ func RestoreUnfinished(text string, step model.NextStep) Cluster {
 	return c
 }
 
+// MissesNode reports whether the lines are about a node that is silent or has no member, for an unknown cause.
+func (c Cluster) MissesNode() bool {
+	switch c.Situation {
+	case problem.VoterSilent.Name, problem.AgentsUnreachable.Name, problem.QuorumUnproven.Name, problem.NoVoterResponds.Name, problem.VotersMissing.Name:
+		return c.Advice.Kind != model.StepRun.String()
+	}
+	return false
+}
+
+// AgentStopped replaces the advice in c with a look at a node on which no agent is at work.
+func AgentStopped(c Cluster, node string) Cluster {
+	c.SetStep(model.Config{}.Advise(problem.AgentStopped, say.Node(node)).On(model.InstanceID(node)))
+	return c
+}
+
 // in returns the lines with the step of a situation.
 func (c Cluster) in(p *problem.Problem, on string, until time.Time, values ...say.Text) Cluster {
 	step := model.Config{}.Advise(p.Step, values...).On(model.InstanceID(on))

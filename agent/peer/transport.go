@@ -180,7 +180,7 @@ func checkResponse(resp *http.Response) error {
 		if err != nil || len(body) == 0 {
 			body = []byte("no reason given")
 		}
-		return fmt.Errorf("the agent is running, but has not made a decision yet (%s): %s", resp.Status, limitText(strings.TrimSpace(string(body))))
+		return fmt.Errorf("%w (%s): %s", ErrUndecided, resp.Status, limitText(strings.TrimSpace(string(body))))
 	case resp.StatusCode != http.StatusOK:
 		return fmt.Errorf("unexpected response %s: does another program use this port?", resp.Status)
 	case strings.TrimSpace(kind) != "application/json":

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -74,7 +76,7 @@ func try(ctx context.Context, quorumd, dir string, out, progress io.Writer) (err
 		return err
 	}
 	p := playground{fleet: f, dir: dir}
-	defer func() { err = errors.Join(err, p.removeScripts()) }()
+	defer func() { err = errors.Join(err, p.removeScripts(), p.freePorts()) }()
 	return keepScripts(ctx, dir, p.scripts, func() {
 		fmt.Fprintf(out, "Three nodes have formed a cluster. Their status page is at %s\n%s In another shell, run:\n\n    export PATH=%s:$PATH\n",
 			url, readyToTry, shell.Quote(dir))
@@ -85,6 +87,8 @@ func try(ctx context.Context, quorumd, dir string, out, progress io.Writer) (err
 type playground struct {
 	fleet *processhosts.Fleet
 	dir   string
+	// silent are the agents' ports of the machines that are off.
+	silent []net.Listener
 }
 
 // Only this process can cut the power. So kill-node creates the file killRequest, and waits until it is gone.
@@ -129,9 +133,31 @@ func (p *playground) killNode(list string) error {
 	if len(hosts) == 0 {
 		return nil
 	}
-	id := hosts[len(hosts)-1].ID
+	last := hosts[len(hosts)-1]
+	id := last.ID
 	earlier, _ := os.ReadFile(list) // missing at first
-	return errors.Join(p.fleet.PowerOff(id), os.WriteFile(list, append(earlier, id+"\n"...), 0o644))
+	return errors.Join(p.fleet.PowerOff(id), p.silence(last), os.WriteFile(list, append(earlier, id+"\n"...), 0o644))
+}
+
+// silence lets requests to a machine's agent time out. On loopback, they would be refused, which shows quorumd status
+// that the machine is up.
+func (p *playground) silence(h *processhosts.Host) error {
+	agent, err := url.Parse(h.StatusURL())
+	if err != nil {
+		return err
+	}
+	ln, err := net.Listen("tcp", agent.Host)
+	if err == nil {
+		p.silent = append(p.silent, ln)
+	}
+	return err
+}
+
+func (p *playground) freePorts() (err error) {
+	for _, ln := range p.silent {
+		err = errors.Join(err, ln.Close())
+	}
+	return err
 }
 
 // removeScripts keeps a shell that still has the directory in its PATH from running programs of a fleet that has ended.

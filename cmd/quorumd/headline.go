@@ -36,6 +36,9 @@ func (r report) cluster() peer.Cluster {
 	if node := r.returnedInstance(c); node != "" {
 		return peer.MachineIsBack(c, node, time.Now().Add(seenWithin))
 	}
+	if node := r.stoppedNode(c); node != "" {
+		return peer.AgentStopped(c, node)
+	}
 	return c
 }
 

@@ -232,6 +232,8 @@ type remoteNode struct {
 	// Status is null if the agent does not respond. Error is then the cause.
 	Status *peer.Status `json:"status"`
 	Error  string       `json:"error,omitempty"`
+	// hasNoAgent is set if the machine responds, but no agent is at work there.
+	hasNoAgent bool
 }
 
 // readReport reads the status of one agent with the function read. Then it reads the status of all
@@ -279,7 +281,7 @@ func (o *remoteNode) poll(ctx context.Context, client *http.Client) {
 	case errors.Is(err, peer.ErrStalled):
 		o.Error = err.Error()
 	case err != nil:
-		o.Error = shortError(err)
+		o.Error, o.hasNoAgent = shortError(err), hasNoAgent(err)
 		return
 	}
 	o.Status = &s

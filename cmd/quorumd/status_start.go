@@ -46,6 +46,9 @@ func (a *app) beforeDecision(ctx context.Context, f statusFlags, failed error) (
 		}
 		return report{Version: 1, Cluster: c, Others: []remoteNode{}, agent: state}, nil
 	}
+	if r, isUnfinished := a.restoreReport(ctx, f); isUnfinished {
+		return r, nil
+	}
 	switch {
 	case f.endpoint != "", errors.Is(failed, fs.ErrPermission):
 	case !errors.Is(failed, peer.ErrUnreachable):

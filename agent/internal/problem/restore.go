@@ -15,7 +15,7 @@ var (
 	RestoreAgain    = decide("Repeat the command of the restore on {this node}. To find the name of its backup, run", "quorumd backup list")
 
 	// AgentStopped replaces a wait for a node whose machine runs without a working agent.
-	AgentStopped = decide("No agent is at work on {node}. Unless that machine is just booting, it needs you, for example because a restore has stopped it. For the next step, run on {node}", status)
+	AgentStopped = decide("{node} is up, but its agent is stopped or waiting, for example for a restore. Unless it is just rebooting, run on {node}", status)
 )
 
 const stopForRestore = "quorumd restore --stop"

@@ -107,8 +107,14 @@ func (a *adviser) findVoter() model.NextStep {
 func (a *adviser) findNewNodes(c cause) []model.Task {
 	needsNode := c.voters < a.capacity.Desired || hasLeavingMember(a.Pass)
 	looksForNodes := c.serving > 0 && a.Config.Role != model.RoleWorker
-	if !needsNode || !looksForNodes || !a.Lasts("a new node is needed", time.Minute) {
+	if !needsNode || !looksForNodes {
 		return nil
 	}
-	return append(a.WatchOthers(time.Minute), model.WatchGroup{Every: time.Minute})
+	switch hasJustStarted := a.Now.Sub(a.View.Started) < time.Minute; {
+	case a.Lasts("a new node is needed", time.Minute):
+		return append(a.WatchOthers(time.Minute), model.WatchGroup{Every: time.Minute})
+	case hasJustStarted: // as after a restore, whose other nodes wait for an operator
+		return a.WatchOthers(time.Minute)
+	}
+	return nil
 }
