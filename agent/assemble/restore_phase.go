@@ -35,9 +35,9 @@ func (n *node) awaitRestore(ctx context.Context, isCopy bool) error {
 		case !saved.Phase.Holds():
 			return nil
 		case !logged:
-			n.log.Info("a restore holds this node; for the next step, run quorumd status", "phase", string(saved.Phase))
+			n.log.Info("a restore holds the node; for the next step, run quorumd status", "phase", string(saved.Phase))
 		}
-		n.waitingFor.Store(&wait{needRestore, errors.New("this node is in the phase " + string(saved.Phase))})
+		n.waitingFor.Store(&wait{needRestore, errors.New("the node is in the phase " + string(saved.Phase))})
 		n.notifyWaiting(needRestore.what)
 		if !sleep.For(ctx, phaseEvery) {
 			return ctx.Err()

@@ -17,7 +17,7 @@ const commandLockFile = "command-lock"
 const savesWithin = 500 * time.Millisecond
 
 // ErrCommandRuns means that another command is changing this node.
-var ErrCommandRuns = errors.New("another quorumd command is changing this node")
+var ErrCommandRuns = errors.New("another quorumd command is changing the node")
 
 // LockCommands keeps other commands from changing this node. If one of them has the lock, the
 // error is [ErrCommandRuns] and contains its pid.

@@ -115,7 +115,7 @@ func (s Store) LoadRestore() (Restore, error) {
 	case saved.Version > restoreVersion:
 		return Restore{}, fmt.Errorf("read %s: it has the version %d: use the quorumd that wrote it, or a later one", path, saved.Version)
 	case err != nil || saved.Version != restoreVersion || !isKnown:
-		return Restore{}, fmt.Errorf("read %s: the file is damaged; move it away, and if a restore is under way, repeat this node's last step", path)
+		return Restore{}, fmt.Errorf("read %s: the file is damaged; move it away, and if a restore is under way, repeat the node's last step", path)
 	}
 	return saved.Restore, nil
 }
@@ -157,7 +157,7 @@ func (s Store) AdvanceRestore(from Restore, next Phase) error {
 func (s Store) checkNotHeld() error {
 	saved, err := s.LoadRestore()
 	if saved.Phase.Holds() {
-		return errors.New("a restore is under way on this node; for its next step, run: quorumd status")
+		return errors.New("a restore is under way on the node; for its next step, run: quorumd status")
 	}
 	return err
 }
