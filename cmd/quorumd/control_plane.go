@@ -31,6 +31,7 @@ A restore has five steps. Finish each one on all nodes before you begin the next
 4. Move the manifests back.
 5. Run 'quorumd kubeadm wait restored'.
 
+If you are unsure where a node stands, 'quorumd status' names its next step.
 docs/kubernetes.md has the whole commands, and the steps for a new machine.`,
 		Example: `  quorumd kubeadm prepare --latest
   quorumd kubeadm files`,
@@ -75,6 +76,11 @@ func (a *app) controlPlaneNode(f *controlPlaneFlags) (n controlplane.Node, cfg c
 	}
 	if n, err = controlplane.ReadNode(a.manifestPath(f.manifest), cfg); err != nil {
 		return n, cfg, usageError{err}
+	}
+	for _, flag := range [][2]string{{"--config", a.configPath}, {"--manifest", f.manifest}} {
+		if path, err := filepath.Abs(flag[1]); err == nil && flag[1] != "" {
+			n.Flags = append(n.Flags, flag[0], path)
+		}
 	}
 	return n, cfg, nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,8 +14,8 @@ import (
 )
 
 // loadPlan repeats the warning of the command that has prepared the plan, because its exit code is easy to miss.
-func (a *app) loadPlan(dir string) (controlplane.Plan, error) {
-	p, err := controlplane.LoadPlan(dir, time.Now())
+func (a *app) loadPlan(node controlplane.Node, dir string) (controlplane.Plan, error) {
+	p, err := node.LoadPlan(dir, time.Now())
 	if err == nil && p.Incomplete {
 		a.ui.say("warning: this data can lack writes, as 'quorumd kubeadm prepare' has said on %s", p.PreparedAt())
 	}
@@ -31,6 +32,7 @@ each node, after you have stopped the control plane on all of them.
 The command refuses while etcd or kube-apiserver runs on this node, while the kubelet has their
 manifests, and while the old cluster responds on another node. Nothing is deleted. The old data
 moves to a directory whose name ends in .archive. If the command is interrupted, run it again.
+Until it has begun to move the old data, --cancel ends an interrupted restore on this node.
 
 The revisions of the new cluster are above those of the old one, so that the kubelets and the
 controllers read everything again.`,
@@ -38,38 +40,67 @@ controllers read everything again.`,
 		Args:    cobra.NoArgs,
 	}
 	flags := addControlPlaneFlags(cmd)
+	cancel := cmd.Flags().Bool("cancel", false, "give up an interrupted restore that has not changed this node's data")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		node, _, err := a.controlPlaneNode(flags)
+		node, cfg, err := a.controlPlaneNode(flags)
 		if err != nil {
 			return err
 		}
-		p, err := a.loadPlan(flags.dir)
+		if *cancel {
+			return askAndAct(cmd.Context(), nodeChange{stateDir: cfg.StateDir,
+				check: func(context.Context) ([]string, error) { return nil, node.CheckCancel() },
+				act:   func(context.Context) error { return a.cancelKubeadmRestore(node) }})
+		}
+		p, err := a.loadPlan(node, flags.dir)
 		if err != nil {
 			return err
 		}
-		r, err := node.Restore(cmd.Context(), p, a.step)
+		a.step("checking the data and the other nodes")
+		// The plan has all that the operator has agreed to, and the agent never changes an etcd with an owner.
+		err = askAndAct(cmd.Context(), nodeChange{stateDir: cfg.StateDir,
+			check: func(ctx context.Context) ([]string, error) { return nil, node.CheckRestore(ctx, p) },
+			act:   func(ctx context.Context) error { return a.restorePlan(ctx, node, p) }})
 		if err != nil && cmd.Context().Err() != nil {
 			return errors.New("the restore was interrupted, and no data is lost: keep the control plane stopped, and repeat this command")
 		}
-		if err != nil {
-			return err
-		}
-		if r.Already {
-			a.ui.say("Nothing was changed, because this node has already taken this step.")
-		}
-		if r.Archive != "" {
-			a.ui.say("The old data is in %s.", clean(r.Archive))
-		}
-		_, err = fmt.Fprintf(a.ui.out, "%s has the data of revision %d, as the new cluster %s.\n", clean(node.DataDir), p.DataRevision, r.Cluster)
-		a.ui.say("When all nodes have come this far, start the control plane on each: %s", clean(node.StartCommand()))
 		return err
 	}
 	return cmd
 }
 
+func (a *app) restorePlan(ctx context.Context, node controlplane.Node, p controlplane.Plan) error {
+	r, err := node.Restore(ctx, p, a.step)
+	if len(r.Archives) > 0 {
+		a.ui.say("The old data is in %s.", clean(strings.Join(r.Archives, " and ")))
+	}
+	if err != nil {
+		return err
+	}
+	if r.Already {
+		a.ui.say("Nothing was changed, because this node has already taken this step.")
+	}
+	_, err = fmt.Fprintf(a.ui.out, "%s has the data of revision %d, as the new cluster %s.\n", clean(node.DataDir), p.DataRevision, r.Cluster)
+	a.ui.say("When all nodes have come this far, start the control plane on each: %s", clean(node.StartCommand()))
+	return err
+}
+
+func (a *app) cancelKubeadmRestore(node controlplane.Node) error {
+	hasData, err := node.Cancel()
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(a.ui.out, "Canceled the restore on this node. It has not changed the data in %s.\n", clean(node.DataDir))
+	if hasData {
+		a.ui.say("If the control plane is stopped, and no other node has replaced its data, run: %s", clean(node.StartCommand()))
+	} else {
+		a.ui.say("That directory has no data, so keep the control plane stopped. The kubelet would start an empty cluster.")
+	}
+	return err
+}
+
 // awaitRestored returns what it has seen when all members serve the restored data.
 func (a *app) awaitRestored(ctx context.Context, node controlplane.Node, dir string) (string, error) {
-	p, err := a.loadPlan(dir)
+	p, err := a.loadPlan(node, dir)
 	if err != nil {
 		return "", err
 	}

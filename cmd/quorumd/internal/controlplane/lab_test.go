@@ -161,6 +161,7 @@ func (m machine) prepare(c Choice) Plan {
 
 func (m machine) restore(p Plan) Restored {
 	m.t.Helper()
+	must(m.t, m.node().CheckRestore(m.context(), p))
 	r, err := m.node().Restore(m.context(), p, quiet)
 	must(m.t, err)
 	return r
@@ -168,6 +169,5 @@ func (m machine) restore(p Plan) Restored {
 
 func (m machine) refuses(p Plan, why string) {
 	m.t.Helper()
-	_, err := m.node().Restore(m.context(), p, quiet)
-	wantError(m.t, err, why)
+	wantError(m.t, m.node().CheckRestore(m.context(), p), why)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
@@ -25,6 +26,8 @@ import (
 // Node is this node of the control plane.
 type Node struct {
 	etcdPod
+	// Flags are those that a further command needs to find this node's files.
+	Flags  []string
 	config config.Config
 	state  record.Store
 	// running is the directory whose manifests the kubelet runs. The operator moves them to stopped.
@@ -41,6 +44,8 @@ type etcdPod struct {
 	clientURL *url.URL
 	// version is empty if the name of the image does not show it.
 	version string
+	// user is the id of the user that runs etcd.
+	user int
 }
 
 // ReadNode reads etcd's manifest, also if the operator has moved it to the directory "stopped". Only the
@@ -83,7 +88,7 @@ func readEtcdPod(manifest string) (etcdPod, error) {
 			return etcdPod{}, fmt.Errorf("%s: etcd lacks the option --%s, which kubeadm always sets", manifest, option)
 		}
 	}
-	p := etcdPod{manifest: manifest, name: c.Option("name"), peerURLs: strings.Split(c.Option("initial-advertise-peer-urls"), ",")}
+	p := etcdPod{manifest: manifest, name: c.Option("name"), user: c.User(), peerURLs: strings.Split(c.Option("initial-advertise-peer-urls"), ",")}
 	var mounted bool
 	if p.DataDir, mounted = c.OnHost(c.Option("data-dir")); !mounted {
 		return p, fmt.Errorf("%s: etcd's option --data-dir has %s, which is on no volume of the type hostPath", manifest, c.Option("data-dir"))
@@ -119,14 +124,20 @@ func (n Node) checkManifestsMoved() error {
 	if len(left) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the kubelet still runs %s; to stop the control plane on this node, run: %s && %s",
-		strings.Join(left, " and "), shell.Command("mkdir -p", n.stopped), moveAll(n.running, n.stopped))
+	return fmt.Errorf("the kubelet still runs %s; to stop the control plane on this node, run: %s", strings.Join(left, " and "), n.stopCommand())
+}
+
+func (n Node) stopCommand() string {
+	return shell.Command("mkdir -p", n.stopped) + " && " + moveAll(n.running, n.stopped)
 }
 
 // checkManifestsBack returns an error if the kubelet cannot start etcd.
 func (n Node) checkManifestsBack() error {
 	if len(manifestsOf("etcd", n.running)) > 0 {
 		return nil
+	}
+	if saved, _ := n.loadPhase(); saved.Phase.Holds() { // a start could found an empty cluster
+		return fmt.Errorf("%s has no manifest for etcd, and a restore has not finished; to see the next step, run: quorumd status", n.running)
 	}
 	return fmt.Errorf("%s has no manifest for etcd; to start the control plane on this node, run: %s", n.running, n.StartCommand())
 }
@@ -157,6 +168,14 @@ func (n Node) apiServer() string {
 		}
 	}
 	return ""
+}
+
+func (n Node) dirs() datadir.Dirs { return datadir.Dirs{Data: n.DataDir} }
+
+// data returns the ids in etcd's directory. They are zero for damaged data, which is a reason to restore.
+func (n Node) data() model.Data {
+	data, _ := datadir.Inspect(n.dirs())
+	return data
 }
 
 func (n Node) database() string { return filepath.Join(n.DataDir, "member", "snap", "db") }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -34,10 +35,10 @@ func TestThreeNodes(t *testing.T) {
 	c.stop()
 
 	first, again := a.restore(p), a.restore(p)
-	if _, err := os.Stat(filepath.Join(first.Archive, "member/snap/db")); err != nil || first.Already {
+	if _, err := os.Stat(filepath.Join(first.Archives[0], "member/snap/db")); err != nil || first.Already {
 		t.Errorf("got %+v and the error %v, want the old data in an archive", first, err)
 	}
-	if want := (Restored{Cluster: first.Cluster, Already: true}); again != want {
+	if want := (Restored{Cluster: first.Cluster, Already: true}); !reflect.DeepEqual(again, want) {
 		t.Errorf("a second restore returns %+v, want %+v", again, want)
 	}
 	if got, err := a.node().state.LoadReplaced(first.Cluster); err != nil || !slices.Equal(got, []model.ClusterID{p.Replaces}) {

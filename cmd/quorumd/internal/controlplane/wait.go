@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/sleep"
 )
 
@@ -118,8 +119,8 @@ func (n Node) AwaitRestored(ctx context.Context, p Plan, report func(string)) er
 		return err
 	}
 	// A member with old data has no quorum, so it would not even respond.
-	if data, err := datadir.Inspect(datadir.Dirs{Data: n.DataDir}); err == nil && data.Cluster != want {
-		return fmt.Errorf("%s does not have the restored data: stop the control plane on this node, and run: quorumd kubeadm restore", n.DataDir)
+	if data, err := datadir.Inspect(n.dirs()); err == nil && data.Cluster != want {
+		return fmt.Errorf("%s does not have the restored data: stop the control plane on this node, and run: %s", n.DataDir, n.restoreCommand(p.dir))
 	}
 	if err := n.checkManifestsBack(); err != nil {
 		return err
@@ -144,6 +145,11 @@ func (n Node) AwaitRestored(ctx context.Context, p Plan, report func(string)) er
 		if len(missing) > 0 {
 			return notServing(Names(missing), last)
 		}
-		return nil
+		err := n.finish(want)
+		if err != nil && !errors.Is(err, record.ErrCommandRuns) {
+			report("warning: " + err.Error()) // the result stands without the phase
+			return nil
+		}
+		return err
 	})
 }

@@ -17,6 +17,14 @@ func ReadContainer(manifest, name string) (Container, error) {
 // Image returns the name of the container's image.
 func (c Container) Image() string { return c.pod.Image }
 
+// User returns the runAsUser of the container, or else of its pod. Without one it returns 0, as kubeadm's images run as root.
+func (c Container) User() int {
+	if c.pod.Security.User == nil {
+		return 0
+	}
+	return int(*c.pod.Security.User)
+}
+
 // Flag returns the last value of a flag, or "".
 func (c Container) Flag(name string) string { return c.pod.flag(name) }
 

@@ -23,6 +23,7 @@ type manifest struct {
 	Kind     string
 	Metadata struct{ Name string }
 	Spec     struct {
+		Security   securityContext `yaml:"securityContext"`
 		Containers []container
 		Volumes    []struct {
 			Name     string
@@ -31,10 +32,15 @@ type manifest struct {
 	}
 }
 
+type securityContext struct {
+	User *uint32 `yaml:"runAsUser"`
+}
+
 type container struct {
 	Name, Image   string
 	Command, Args []string
-	WorkingDir    string `yaml:"workingDir"`
+	WorkingDir    string          `yaml:"workingDir"`
+	Security      securityContext `yaml:"securityContext"`
 	Env           []struct {
 		Name, Value string
 		ValueFrom   *struct{} `yaml:"valueFrom"`
@@ -71,6 +77,7 @@ func readPod(path, name string) (pod, error) {
 		return pod{}, fmt.Errorf("%s has no container with the name %s: name etcd's manifest with --manifest", path, name)
 	}
 	p := pod{container: m.Spec.Containers[i], podName: m.Metadata.Name, hostPaths: map[string]string{}}
+	p.Security.User = cmp.Or(p.Security.User, m.Spec.Security.User)
 	p.expandVariables()
 	volumes := map[string]string{}
 	for _, v := range m.Spec.Volumes {
