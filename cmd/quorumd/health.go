@@ -55,6 +55,9 @@ code is the state. Nagios, Icinga and Sensu use the same codes:
 			}
 		}
 		c := r.cluster()
+		if r.agent == agentDecides {
+			c = a.withRestore(cmd.Context(), f, c)
+		}
 		a.ui.headline(c)
 		return healthError(c)
 	}

@@ -57,7 +57,7 @@ each observation of this node's agent.
 
 Exit codes:
   0  the cluster is ok
-  3  this node's agent does not respond
+  3  this node's agent does not respond, or a restore has stopped it
   5  any other state
 With --watch the exit code does not depend on the cluster. For scripts use 'quorumd health'.
 

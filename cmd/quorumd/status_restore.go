@@ -5,24 +5,37 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/assemble"
+	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/record"
 )
 
 // surveyTimeout limits how long the status reads the platform and the other nodes during a restore.
 const surveyTimeout = 15 * time.Second
 
-// restoreReport returns the report of a node on which an unfinished restore needs an operator. The agent can be
-// stopped, so the lines come from the saved phase.
-func (a *app) restoreReport(ctx context.Context, f statusFlags) (_ report, isUnfinished bool) {
+// restoreLines returns the first two lines for a node on which an unfinished restore needs an operator. The agent can
+// be stopped, so they come from the saved phase.
+func (a *app) restoreLines(ctx context.Context, f statusFlags) (c peer.Cluster, isUnfinished bool) {
 	cfg := a.quietConfig()
 	if isOtherAgent := f.endpoint != "" || f.socket != "" && f.socket != cfg.Listen.Control; isOtherAgent {
-		return report{}, false
-	}
-	saved, err := record.Store{Dir: cfg.StateDir}.LoadRestore()
-	if err != nil || !saved.Phase.Holds() { // the agent reports a damaged file, and the socket a missing permission
-		return report{}, false
+		return c, false
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	return report{Version: 1, Cluster: assemble.RestoreStatus(ctx, cfg, saved), Others: []remoteNode{}, agent: agentFails}, true
+	switch saved, err := (record.Store{Dir: cfg.StateDir}).LoadRestore(); {
+	case err != nil: // the agent reports a damaged file, and the socket a missing permission
+	case cfg.Etcd.HasOwner():
+		return a.kubeadmRestoreLines(ctx, saved)
+	case saved.Phase.Holds():
+		return assemble.RestoreStatus(ctx, cfg, saved), true
+	}
+	return c, false
+}
+
+// withRestore lets an unfinished restore give the cause and the step of a running agent's lines. The state stays.
+func (a *app) withRestore(ctx context.Context, f statusFlags, c peer.Cluster) peer.Cluster {
+	if r, isUnfinished := a.restoreLines(ctx, f); isUnfinished {
+		c.Text, c.Do, c.Command, c.Advice, c.Diagnosis = r.Text, r.Do, r.Command, r.Advice, r.Diagnosis
+		c.Situation, c.Runbook, c.Local = r.Situation, r.Runbook, r.Local
+	}
+	return c
 }

@@ -26,13 +26,11 @@ const (
 
 // readState is like readReport, but also has a result if this node's agent has made no decision.
 func (a *app) readState(ctx context.Context, f statusFlags, read statusFunc, client *http.Client) (report, error) {
-	if r, isUnfinished := a.restoreReport(ctx, f); isUnfinished {
-		return r, nil
-	}
 	r, err := readReport(ctx, read, client)
 	if err != nil {
 		return a.beforeDecision(ctx, f, err)
 	}
+	r.Cluster = a.withRestore(ctx, f, r.Cluster)
 	return r, nil
 }
 
@@ -46,8 +44,8 @@ func (a *app) beforeDecision(ctx context.Context, f statusFlags, failed error) (
 		}
 		return report{Version: 1, Cluster: c, Others: []remoteNode{}, agent: state}, nil
 	}
-	if r, isUnfinished := a.restoreReport(ctx, f); isUnfinished {
-		return r, nil
+	if c, isUnfinished := a.restoreLines(ctx, f); isUnfinished {
+		return report{Version: 1, Cluster: c, Others: []remoteNode{}, agent: agentFails}, nil
 	}
 	switch {
 	case f.endpoint != "", errors.Is(failed, fs.ErrPermission):
