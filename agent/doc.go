@@ -44,6 +44,7 @@
 //	agent/policy/internal/status     the table of situations: the first two lines of quorumd status
 //	agent/policy/internal/report     the warnings
 //	agent/internal/oldcluster        whether a restore may begin
+//	agent/restore/internal/judge     whether data is right for a restore, and what it changes
 //	agent/internal/backuprules       when a backup is due, and when the log begins a new range
 //	agent/internal/vitals            turns samples of a member into its vital signs
 //	agent/internal/waits             how long the rules wait before they act or warn
@@ -76,6 +77,7 @@
 //	agent/internal/undelete          gives keys in a running cluster an earlier state
 //	agent/restore                    quorumd restore, which needs no agent
 //	agent/restore/internal/source    turns its argument into a checked snapshot
+//	agent/restore/internal/peek      reads the revision and the users of a database, also while etcd runs
 //	agent/restore/internal/unpack    finds the snapshot in a compressed file or an archive
 //
 // The machine and its platform:
