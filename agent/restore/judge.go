@@ -2,68 +2,102 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
-	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"go.etcd.io/etcd/api/v3/version"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/restore/internal/judge"
+	"github.com/quorumd/quorumd/agent/restore/internal/peek"
+	"github.com/quorumd/quorumd/units"
 )
+
+// Verdict has the refusals and the warnings about the data of a restore, and the revision to begin above.
+type Verdict = judge.Verdict
+
+// Judge compares data with what a node and its backup store know. It returns an error if the node must not restore
+// the data. It changes nothing, and works while etcd runs.
+func Judge(ctx context.Context, data *Data, on Target, o Options) (Verdict, error) {
+	v, _, err := judgeSnapshot(ctx, data, on, o)
+	return v, err
+}
+
+// JudgeBackup is like [Judge] for a backup that the agent downloads, so it knows only the description. The backups
+// of the clusters in own need no otherCluster.
+func JudgeBackup(ctx context.Context, store *backup.Store, b backup.Snapshot, own []model.ClusterID, otherCluster bool) (Verdict, error) {
+	node := judge.Node{Clusters: own}
+	node.Store.TwoHistories, node.Store.Unread = hasTwoHistories(ctx, store, b.Cluster)
+	v := judge.Judge(judge.Data{Cluster: b.Cluster, Database: judge.Database{Revision: b.Revision}}, node, judge.Flags{OtherCluster: otherCluster})
+	return v, v.Err()
+}
 
 // judgeData returns an error if this node must not restore the snapshot. It completes the job and the preview.
 func (r *Restore) judgeData(ctx context.Context, o Options) (err error) {
-	if r.LeasedKeys, err = rebuild.LeasedKeys(ctx, r.snapshot.Path); err != nil {
-		return err
+	on := r.target()
+	installed := &units.EtcdVersion{Unit: r.cfg.Etcd.Unit, Command: r.cfg.Etcd.VersionCommand, Services: r.conn}
+	if on.Etcd, err = installed.Version(ctx); err != nil {
+		return fmt.Errorf("%w. For example, write this line to %s: etcd: {version_command: [/usr/bin/etcd, --version]}", err, config.DefaultPath)
 	}
-	named := o.OtherCluster || o.Moment != nil && o.Moment.Cluster != 0 // the operator has chosen the cluster
-	if err := r.checkCluster(r.Job.Dirs); err != nil && !named {
-		return err
-	}
-	// An outage of the store must not prevent the restore of a file.
-	if r.Job.Above, err = r.storedRevision(ctx, o); err != nil {
-		o.Report("the backup store cannot be read, so check this machine's clock, from which the new revision comes: " + err.Error())
-	}
-	return nil
+	r.Verdict, r.LeasedKeys, err = judgeSnapshot(ctx, r.snapshot, on, o)
+	r.Job.Above = r.Verdict.Above
+	return err
 }
 
-// checkCluster returns an error if the snapshot contains none of the members that this node knows.
-// Such a snapshot is probably from another cluster.
-func (r *Restore) checkCluster(dirs datadir.Dirs) error {
-	rec, err := r.store.Load()
-	if err != nil {
-		return err
+func judgeSnapshot(ctx context.Context, s *Data, on Target, o Options) (v Verdict, leasedKeys []string, err error) {
+	data := judge.Data{Cluster: s.Cluster, Etcd: s.Contents.Version, Incomplete: on.LacksBackups || len(s.Replayed.Unread) > 0}
+	if data.LeasedKeys, err = rebuild.LeasedKeys(ctx, s.Path); err != nil {
+		return v, nil, err
 	}
-	if r.Replayed.Base.Name != "" && r.Replayed.Base.Cluster == rec.Cluster {
-		return nil // a replay keeps the members of its snapshot, which can all have been replaced
+	if data.Database, err = peek.Database(s.Path); err != nil {
+		return v, nil, fmt.Errorf("%w (%w)", rebuild.ErrDamaged, err)
 	}
-	known := []model.MemberID{rec.Member}
-	for _, v := range rec.Voters {
-		known = append(known, v.Member)
+	data.Members = append(data.Members, s.Contents.Removed...)
+	node := on.read()
+	node.Supported, node.Store = version.Version, readStore(ctx, on.Config, s, o)
+	if ctx.Err() != nil {
+		return v, nil, context.Cause(ctx)
 	}
-	if data, err := datadir.Inspect(dirs); err == nil { // ignore errors, because damaged data is a reason to restore
-		known = append(known, data.Member)
-	}
-	slices.Sort(known)
-	known = slices.DeleteFunc(slices.Compact(known), func(id model.MemberID) bool { return id == 0 })
-	if len(known) == 0 || slices.ContainsFunc(known, r.Contents.Has) {
-		return nil
-	}
-	return fmt.Errorf("the snapshot has none of the members that this node knows (%s). The snapshot is from another cluster, or from before a restore or a recovery. To restore it anyway, use --other-cluster", strings.Trim(fmt.Sprint(known), "[]"))
+	namesCluster := o.Moment != nil && o.Moment.Cluster != 0
+	v = judge.Judge(data, node, judge.Flags{OtherCluster: o.OtherCluster || namesCluster, DropLeases: o.DropLeases})
+	return v, data.LeasedKeys, v.Err()
 }
 
-// storedRevision returns the highest revision that the backup store knows. Without backup.url, it
-// reads the store of the snapshot, if there is one.
-func (r *Restore) storedRevision(ctx context.Context, o Options) (_ int64, err error) {
+// readStore reads the configured backup store. Without backup.url, it reads that of the snapshot, if there is one.
+func readStore(ctx context.Context, cfg config.Config, s *Data, o Options) (found judge.Store) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	store := r.snapshot.Store
-	if r.cfg.Backup.URL != "" {
-		store, err = o.Store(ctx, "")
+	store := s.Store
+	if cfg.Backup.URL != "" {
+		store, found.Unread = o.Store(ctx, "")
 	}
-	if store == nil || err != nil {
-		return 0, err
+	if store != nil && found.Unread == nil {
+		h, err := store.History(ctx)
+		found.Highest, found.Unread = h.HighestRevision(), err
 	}
-	h, err := store.History(ctx)
-	return h.HighestRevision(), err
+	if s.Store != nil {
+		two, err := hasTwoHistories(ctx, s.Store, s.Cluster)
+		found.TwoHistories, found.Unread = two, errors.Join(found.Unread, err)
+	}
+	return found
+}
+
+// hasTwoHistories reports whether the log or the snapshots of a cluster show that it began again with the same id.
+func hasTwoHistories(ctx context.Context, store *backup.Store, cluster model.ClusterID) (bool, error) {
+	switch err := (replay.Replayer{Store: store}).OneHistory(ctx, cluster); {
+	case errors.Is(err, replay.ErrBeganAgain):
+		return true, nil
+	case err != nil:
+		return false, err
+	}
+	newest, err := store.Newest(ctx, cluster)
+	if err != nil || newest.Name == "" || newest.Index != 0 {
+		return false, err
+	}
+	stored, err := store.Info(ctx, newest.Name) // Newest hides the index if the revisions went back
+	return stored.Index != 0, err
 }

@@ -1,12 +1,18 @@
 package restore
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
@@ -28,9 +34,36 @@ func TestNewerOwnData(t *testing.T) {
 			t.Errorf("a snapshot at revision %d: got %q, want %q", revision, got, text)
 		}
 	}
-	want(m.Dir, 1, "can be newer")
+	want(m.Dir, put.Header.Revision, "can be newer")
 	m.Stop()
 	want(m.Dir, 1, "own data is newer than the snapshot (revision 2)")
 	want(m.Dir, put.Header.Revision, "")
 	want(t.TempDir(), 1, "")
+}
+
+// TestUnfinishedRestoreKnowsOldData judges on a node whose record is that of the new cluster, and whose data is archived.
+func TestUnfinishedRestoreKnowsOldData(t *testing.T) {
+	t.Parallel()
+	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
+	m.Stop()
+	var r Restore
+	r.cfg.StateDir, r.Job.Dirs.Data = t.TempDir(), m.Dir
+	old, err := datadir.Inspect(r.Job.Dirs)
+	must(t, err)
+	r.saved = record.Restore{Phase: record.PhaseStopped, Cluster: old.Cluster, OldMembers: []model.MemberID{old.Member}}
+	if r.target().read().Own.Access == nil {
+		t.Error("the stopped node ignores its data, which is from an earlier restore")
+	}
+	archive := filepath.Join(m.Dir+".archive", "1-restore")
+	must(t, errors.Join(os.Mkdir(filepath.Dir(archive), 0o700), os.Rename(m.Dir, archive)))
+	must(t, record.Store{Dir: r.cfg.StateDir}.Save(model.Record{Instance: "i-a", Cluster: 9, Member: 0xb}))
+	for phase, knows := range map[record.Phase]bool{record.PhaseReplacing: true, record.PhaseDone: false} {
+		r.saved = record.Restore{Phase: phase, Cluster: 9, OldCluster: old.Cluster, OldMembers: []model.MemberID{old.Member}}
+		for _, cluster := range []model.ClusterID{0, old.Cluster} { // a file, and a backup
+			v, err := Judge(t.Context(), &Data{Path: filepath.Join(archive, "member/snap/db"), Cluster: cluster}, r.target(), Options{})
+			if hasCompared := len(v.Notes) == 0; (err == nil) != knows || hasCompared != knows {
+				t.Errorf("phase %s, cluster %s: got %+v and the error %v; want that the node knows its old data: %t", phase, cluster, v, err, knows)
+			}
+		}
+	}
 }

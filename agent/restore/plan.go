@@ -21,7 +21,6 @@ import (
 	"github.com/quorumd/quorumd/agent/reserve"
 	"github.com/quorumd/quorumd/agent/restore/internal/source"
 	"github.com/quorumd/quorumd/agent/shell"
-	"github.com/quorumd/quorumd/units"
 )
 
 // Plan checks whether the snapshot can be restored on this node now.
@@ -110,12 +109,6 @@ func (r *Restore) plan(ctx context.Context, o Options) error {
 	}
 	if r.Continues {
 		return r.checkOldCluster(ctx, o)
-	}
-	version := &units.EtcdVersion{Unit: r.cfg.Etcd.Unit, Command: r.cfg.Etcd.VersionCommand, Services: r.conn}
-	if installed, err := version.Version(ctx); err != nil {
-		return fmt.Errorf("%w. For example, write this line to %s: etcd: {version_command: [/usr/bin/etcd, --version]}", err, config.DefaultPath)
-	} else if rebuild.Newer(r.Contents.Version, installed) {
-		return fmt.Errorf("the snapshot is from etcd %s, but etcd %s is installed: install the newer etcd first", r.Contents.Version, installed)
 	}
 	r.Job = member.NewCluster(dirs, r.self, "restored-"+rand.Text(), whyRestore)
 	r.Job.Snapshot, r.Job.Source, r.Job.NoChecksum = r.snapshot.Path, r.snapshot.ID(), r.snapshot.NoChecksum || r.snapshot.Private()

@@ -13,6 +13,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // TestResumes checks which restore continues an interrupted one. The path of a snapshot says nothing
@@ -51,6 +52,10 @@ func TestResumeNeedsLostCluster(t *testing.T) {
 
 	r := &Restore{Job: old, Managed: true, cfg: config.Default(), self: model.Self{Instance: "i-1"}, memberURLs: []string{member.URL}}
 	r.Job.Token = "next"
+	stopped := etcdproc.Start(t, []string{"i-1"}, etcdproc.Options{}).Member("i-1")
+	stopped.Stop()
+	r.snapshot = &Data{Path: filepath.Join(stopped.Dir, "member/snap/db")}
+	r.cfg.StateDir, r.cfg.Etcd.VersionCommand = t.TempDir(), []string{"/bin/echo", "3.6.0"}
 	err = r.checkJob(t.Context(), Options{Report: func(string) {}})
 	if err == nil || !strings.Contains(err.Error(), "may be healthy") || r.Job != old {
 		t.Errorf("checkJob returned %v for the job %+v, want the interrupted job, and an error because the cluster may be healthy", err, r.Job)

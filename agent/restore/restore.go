@@ -92,6 +92,8 @@ type Restore struct {
 	Replayed Replayed
 	// LeasedKeys are the keys in the data that have a lease, sorted.
 	LeasedKeys []string
+	// Verdict has the warnings about the data.
+	Verdict Verdict
 	// Managed is set if quorumd's agent runs etcd on this machine.
 	Managed bool
 	// Unchecked is why Run could not check the health of the restored etcd, for example because of a

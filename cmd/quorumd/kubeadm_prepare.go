@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore"
 	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/cmd/quorumd/internal/controlplane"
@@ -28,6 +27,10 @@ Run it on one node, and copy the directory to the others. It is valid for one re
 Choose the data with --latest, --time or --revision, or with SNAPSHOT. That is a name from
 'quorumd backup list', an s3:// URL, a file, or the data directory of a stopped member.
 
+The command checks the data as 'quorumd restore' does. It refuses that of another cluster, and
+warns if this node has newer data, or other users and roles. Read these warnings, because the
+later steps do not repeat them.
+
 The new cluster has the same voters as the old one. If most of their machines are lost, add
 --alone. This node then becomes the only member, and you add the others with 'kubeadm join'.
 
@@ -42,6 +45,8 @@ has had yet. To keep those, give the data directory of an intact member.`,
 	flags, moment := addControlPlaneFlags(cmd), addMomentFlags(cmd)
 	cmd.Flags().BoolVar(&alone, "alone", false, "make this node the only member, because the others are lost")
 	cmd.Flags().BoolVar(&o.NoChecksum, "no-checksum", false, "the file is a copy of etcd's database (member/snap/db), which has no checksum")
+	cmd.Flags().BoolVar(&o.OtherCluster, "other-cluster", false, "allow a snapshot of another cluster, or one that was made before a restore")
+	cmd.Flags().BoolVar(&o.DropLeases, "drop-leases", false, "remove all leases and their keys, such as the events of Kubernetes")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if o.Moment, err = moment.moment(); err != nil {
 			return err
@@ -76,14 +81,16 @@ func (a *app) prepareRestore(ctx context.Context, flags *controlPlaneFlags, o re
 		return seen.withOtherNodes(err)
 	}
 	defer data.Close()
-	a.ui.sayRestored(data.Backup, len(data.Contents.Corrupt) > 0)
-	if o.Moment != nil {
-		a.ui.sayReplayed(data.Replayed)
-	} else {
-		a.sayLaterLog(ctx, data.Backup)
+	target := node.Target()
+	target.LacksBackups, target.Keep = unread != nil, func(dir string) string { return prepareInstead(dir, flags, o, alone) }
+	verdict, err := restore.Judge(ctx, data, target, o)
+	if err != nil {
+		return err
 	}
+	a.previewData(ctx, data, o, verdict)
 	unread = errors.Join(data.Replayed.Unread.Err(), unread)
-	choice := controlplane.Choice{Path: data.Path, Contents: data.Contents, Cluster: data.Cluster, Above: a.storedRevision(ctx), Alone: alone, Incomplete: unread != nil}
+	choice := controlplane.Choice{Path: data.Path, Contents: data.Contents, Cluster: data.Cluster, Above: verdict.Above,
+		Alone: alone, Incomplete: unread != nil, DropLeases: o.DropLeases}
 	p, err := node.Prepare(ctx, choice, flags.dir, time.Now())
 	if err != nil {
 		return err
@@ -97,47 +104,26 @@ func (a *app) prepareRestore(ctx context.Context, flags *controlPlaneFlags, o re
 	if len(p.Members) > 1 && unread == nil {
 		a.ui.say("Copy that directory to the other nodes. It contains all Secrets.")
 	}
-	if wantsLatest := o.Moment != nil && o.Moment.Revision == 0 && o.Moment.Time.IsZero(); wantsLatest {
-		a.sayOwnData(ctx, node, p, choice, flags.dir)
-	}
 	if unread != nil {
 		return fmt.Errorf("%w\nBefore you prepare the restore again, run: %s", unread, p.RemoveCommand())
 	}
 	return nil
 }
 
-// sayOwnData offers this node's member if it can have writes that the backups lack.
-func (a *app) sayOwnData(ctx context.Context, node controlplane.Node, p controlplane.Plan, c controlplane.Choice, dir string) {
-	own := node.RevisionOf(ctx, c.Cluster)
-	if helps := own > p.DataRevision || own == p.DataRevision && c.Incomplete; !helps {
-		return
-	}
-	args := []string{node.DataDir}
-	if c.Alone {
+// prepareInstead returns the steps that replace the prepared data with that of a data directory.
+func prepareInstead(dataDir string, flags *controlPlaneFlags, o restore.Options, alone bool) string {
+	args := []string{dataDir}
+	if alone {
 		args = append(args, "--alone")
 	}
-	if dir != controlplane.DefaultDir {
-		args = append(args, "--dir", dir)
+	if o.DropLeases {
+		args = append(args, "--drop-leases")
 	}
-	a.ui.say("warning: this node's member has revision %d, and can have writes that the prepared data lacks. If its data is right, stop the control plane first, and then run: %s && %s",
-		own, clean(p.RemoveCommand()), clean(shell.Command("quorumd kubeadm prepare", args...)))
-}
-
-// storedRevision returns the highest revision that the backup store knows. An outage of the store must not
-// prevent the restore of a file, so it only warns.
-func (a *app) storedRevision(ctx context.Context) int64 {
-	if a.runningConfig().Backup.URL == "" {
-		return 0
+	if flags.manifest != "" {
+		args = append(args, "--manifest", flags.manifest)
 	}
-	ctx, cancel := context.WithTimeout(ctx, findTimeout)
-	defer cancel()
-	var history model.History
-	store, err := a.backupStore(ctx, "")
-	if err == nil {
-		history, err = store.History(ctx)
+	if flags.dir != controlplane.DefaultDir {
+		args = append(args, "--dir", flags.dir)
 	}
-	if err != nil {
-		a.ui.say("warning: the backup store cannot be read, so check this machine's clock, from which the new revision comes: %s", clean(err.Error()))
-	}
-	return history.HighestRevision()
+	return "stop the control plane, and prepare that data instead: " + controlplane.RemoveCommand(flags.dir) + " && " + shell.Command("quorumd kubeadm prepare", args...)
 }

@@ -128,7 +128,7 @@ func TestPrepareOffersOwnData(t *testing.T) {
 	dir := n.path("restore")
 	out, _ := n.quorumd("kubeadm", "prepare", "--latest", "--alone", "--dir", dir)
 	_, advised, found := strings.Cut(out, " && quorumd ")
-	if warns := strings.Contains(out, "warning: this node's member"); !found || !warns || n.hasPrepared(dir, "not uploaded") {
+	if warns := strings.Contains(out, "warning: this node's own data is newer"); !found || !warns || n.hasPrepared(dir, "not uploaded") {
 		t.Fatalf("want the data of the backups, and a warning with a command for that of the member:\n%s", out)
 	}
 	n.must(os.RemoveAll(dir))

@@ -10,6 +10,7 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/agent/restore"
 )
 
 // findTimeout limits the search for a backup. A store that works responds within a second.
@@ -39,9 +40,17 @@ func (a *app) backupOf(ctx context.Context, cluster model.ClusterID, s peer.Stat
 		return chosen, err
 	}
 	chosen.Final = choice.HasAllWrites(chosen.Stored())
+	own := []model.ClusterID{choice.Last}
 	// Without a tag, only the agent knows the group's cluster, and checks the request.
-	if cluster != 0 && choice.NeedsOtherCluster(chosen.Stored()) && !o.otherCluster {
-		return chosen, usageError{fmt.Errorf("the backup is of cluster %s, and the group's cluster is %s; to restore it anyway, use --other-cluster", chosen.Cluster, cluster)}
+	if cluster == 0 || !choice.NeedsOtherCluster(chosen.Stored()) {
+		own = append(own, chosen.Cluster)
+	}
+	verdict, err := restore.JudgeBackup(ctx, store, chosen, own, o.otherCluster)
+	if err != nil {
+		return chosen, usageError{err}
+	}
+	if !needsNoRecovery(s) {
+		a.ui.sayVerdict(verdict)
 	}
 	return chosen, nil
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -51,42 +50,4 @@ func commandAfterDryRun(flags *pflag.FlagSet, o restore.Options) string {
 		}
 	})
 	return shell.Command("quorumd restore", append(words, "--others-stopped")...)
-}
-
-// maxLeaseGroups limits the lines about keys with leases.
-const maxLeaseGroups = 10
-
-// sayLeases says what happens to the keys with leases. It groups them by the first two parts of their names, so that
-// thousands of Kubernetes' events do not hide one lock.
-func (u *ui) sayLeases(keys []string, drop bool) {
-	switch {
-	case len(keys) == 0:
-		return
-	case drop:
-		u.say("All leases are dropped, with these keys:")
-	default:
-		u.say("These keys return with their leases, each for its whole TTL. If one is the lock of another program, its earlier holder gets it back. To drop them, add --drop-leases:")
-	}
-	for groups := 0; len(keys) > 0; groups++ {
-		if groups == maxLeaseGroups {
-			u.say("  and %d more", len(keys))
-			return
-		}
-		group, n := leaseGroup(keys[0]), 1
-		for n < len(keys) && leaseGroup(keys[n]) == group {
-			n++
-		}
-		if n == 1 {
-			u.say("  %.200q", keys[0])
-		} else {
-			u.say("  %.200q, and %d more below %.200q", keys[0], n-1, group)
-		}
-		keys = keys[n:]
-	}
-}
-
-// leaseGroup returns a key up to its third slash, or else up to its last one. A key without a slash is its own group.
-func leaseGroup(key string) string {
-	parts := strings.SplitAfterN(key, "/", 4)
-	return strings.Join(parts[:max(1, len(parts)-1)], "")
 }

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -27,23 +25,5 @@ func TestCommandAfterDryRun(t *testing.T) {
 		if got, want := commandAfterDryRun(flags, c.o), "quorumd restore "+c.want+" --others-stopped"; got != want {
 			t.Errorf("after %q: got %q, want %q", c.args, got, want)
 		}
-	}
-}
-
-// TestLeasesInConfirmation needs a lock that follows thousands of events.
-func TestLeasesInConfirmation(t *testing.T) {
-	var keys []string
-	for i := range 3000 {
-		keys = append(keys, fmt.Sprintf("/registry/events/ns%04d/event", i))
-	}
-	var out strings.Builder
-	(&ui{err: &out}).sayLeases(append(keys, "/service/db/leader", "/service/db/members/a", "lock\x1b"), false)
-	const want = `add --drop-leases:
-  "/registry/events/ns0000/event", and 2999 more below "/registry/events/"
-  "/service/db/leader", and 1 more below "/service/db/"
-  "lock\x1b"
-`
-	if !strings.HasSuffix(out.String(), want) {
-		t.Errorf("got the text\n%s\nwant one that ends with\n%s", out.String(), want)
 	}
 }

@@ -134,16 +134,19 @@ func beginsAgain(earlier, later backup.LogRange) bool {
 	return later.Start.First < earlier.Mark.Index && earlier.Mark.Time.Before(later.Began)
 }
 
-// oneHistory returns an error if the log of a cluster begins again. Its newest data can then be that of either history.
-func (p Replayer) oneHistory(ctx context.Context, cluster model.ClusterID) error {
+// ErrBeganAgain is part of the error about a cluster with two histories.
+var ErrBeganAgain = errors.New("began again with other data")
+
+// OneHistory returns an error if the log of a cluster begins again. Its newest data can then be that of either history.
+func (p Replayer) OneHistory(ctx context.Context, cluster model.ClusterID) error {
 	var later backup.LogRange
 	for r, err := range p.Store.LogRanges(ctx, cluster) {
 		if err != nil {
 			return err
 		}
 		if later.Name != "" && beginsAgain(r, later) {
-			return fmt.Errorf("cluster %s began again with other data at %s, so it has no single newest data. For the data from before that, which ends at revision %d, "+
-				"replace --latest with: --time %s. For the later data, name a later time, or one of its backups", cluster, later.Began.UTC().Format(time.RFC3339), r.Mark.Revision, Target{Time: r.Mark.Time})
+			return fmt.Errorf("cluster %s %w at %s, so it has no single newest data. For the data from before that, which ends at revision %d, "+
+				"replace --latest with: --time %s. For the later data, name a later time, or one of its backups", cluster, ErrBeganAgain, later.Began.UTC().Format(time.RFC3339), r.Mark.Revision, Target{Time: r.Mark.Time})
 		}
 		later = r
 	}
@@ -182,7 +185,7 @@ func list(spans []Span) string {
 // is nil if the log adds nothing to the snapshot. If the log has later marks, warning says why they are
 // useless. It is an error if the cluster's id has had two histories.
 func (p Replayer) Latest(ctx context.Context, b backup.Snapshot) (result Result, warning string, err error) {
-	if err := p.oneHistory(ctx, b.Cluster); err != nil {
+	if err := p.OneHistory(ctx, b.Cluster); err != nil {
 		return result, "", err
 	}
 	r, err := p.Store.LogAfter(ctx, b)

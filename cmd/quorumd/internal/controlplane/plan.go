@@ -27,6 +27,9 @@ const (
 	planFile    = "plan.json"
 	dataFile    = "snapshot.db"
 	planVersion = 1
+	// dropLeasesVersion is the version of a plan with DropLeases. A quorumd that ignored this field would give its
+	// member other data than the others have.
+	dropLeasesVersion = 2
 	// validFor keeps the directory of an earlier restore from passing for that of this one.
 	validFor = 24 * time.Hour
 )
@@ -47,6 +50,8 @@ type Plan struct {
 	Replaces model.ClusterID `json:"replaces,omitzero"`
 	// Incomplete reports whether the data can lack writes of the chosen moment.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// DropLeases removes all leases and their keys.
+	DropLeases bool `json:"drop_leases,omitempty"`
 
 	dir   string
 	token string
@@ -83,8 +88,8 @@ func LoadPlan(dir string, now time.Time) (Plan, error) {
 	switch err := json.Unmarshal(text, &p); {
 	case err != nil:
 		return p, fmt.Errorf("%s is damaged (%w): copy the directory again from the node that has prepared it", path, err)
-	case p.Version != planVersion:
-		return p, fmt.Errorf("%s has the version %d, but this quorumd reads only %d: install the same quorumd on all nodes", path, p.Version, planVersion)
+	case p.Version != planVersion && p.Version != dropLeasesVersion:
+		return p, fmt.Errorf("%s has the version %d, but this quorumd reads only %d and %d: install the same quorumd on all nodes", path, p.Version, planVersion, dropLeasesVersion)
 	case len(p.Members) == 0 || p.FirstRevision <= p.DataRevision:
 		return p, fmt.Errorf("%s lacks the members or the revision; %s", path, p.startOver())
 	case now.Sub(p.Prepared) > validFor:
@@ -100,6 +105,9 @@ func (p Plan) PreparedAt() string { return p.Prepared.UTC().Format(time.DateTime
 func (p Plan) RemoveCommand() string {
 	return shell.Command("rm -f", filepath.Join(p.dir, planFile), p.dataPath())
 }
+
+// RemoveCommand is [Plan.RemoveCommand] for the plan that a directory is about to get.
+func RemoveCommand(dir string) string { return Plan{dir: dir}.RemoveCommand() }
 
 func (p Plan) startOver() string {
 	return "to begin a new restore with 'quorumd kubeadm prepare', first run on all nodes: " + p.RemoveCommand()
@@ -145,7 +153,7 @@ func (p Plan) job(m Member) rebuild.Job {
 	for _, m := range p.Members {
 		members = append(members, m.Name+"="+m.PeerURL)
 	}
-	return rebuild.Job{Snapshot: p.dataPath(), NoChecksum: true, Name: m.Name, PeerURL: m.PeerURL, Token: p.token, Why: "restore",
+	return rebuild.Job{Snapshot: p.dataPath(), NoChecksum: true, Name: m.Name, PeerURL: m.PeerURL, Token: p.token, Why: "restore", DropLeases: p.DropLeases,
 		Together: rebuild.Together{Members: strings.Join(members, ","), Revision: p.FirstRevision, UnixMicro: p.Prepared.UnixMicro()}}
 }
 

@@ -17,21 +17,24 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/reserve"
+	"github.com/quorumd/quorumd/agent/restore"
 )
 
-// Choice is what the operator wants to restore.
+// Choice is what the operator wants to restore, after [restore.Judge] has accepted it.
 type Choice struct {
 	// Path is the file of a checked snapshot, and Contents describes it.
 	Path     string
 	Contents rebuild.Contents
 	// Cluster has written the snapshot. It is 0 if that is unknown.
 	Cluster model.ClusterID
-	// Above is the highest revision that the backup store knows.
+	// Above is the highest revision that the backup store and this node's disk know.
 	Above int64
 	// Alone makes this node the only member.
 	Alone bool
 	// Incomplete reports whether the snapshot can lack writes of the chosen moment.
 	Incomplete bool
+	// DropLeases removes all leases and their keys.
+	DropLeases bool
 }
 
 // CheckUnused returns an error if a directory has a plan. Other nodes can already have restored that one.
@@ -51,16 +54,16 @@ func (n Node) Prepare(ctx context.Context, c Choice, dir string, now time.Time) 
 	if err := CheckUnused(dir); err != nil {
 		return Plan{}, err
 	}
-	if rebuild.Newer(c.Contents.Version, n.version) {
-		return Plan{}, fmt.Errorf("the data is from etcd %s, but %s runs etcd %s: choose an older backup, or give the manifest the newer image", c.Contents.Version, n.manifest, n.version)
-	}
 	old, err := n.oldCluster(ctx, c)
 	if err != nil {
 		return Plan{}, err
 	}
-	highest := max(c.Contents.Revision, c.Above, old.revision, rebuild.HighestRevision(ctx, datadir.Dirs{Data: n.DataDir}))
+	highest := max(c.Contents.Revision, c.Above, old.revision)
 	p := Plan{Version: planVersion, Prepared: now.UTC(), DataRevision: c.Contents.Revision, FirstRevision: model.FirstRevision(highest, now),
 		Members: old.voters, Replaces: old.id, Incomplete: c.Incomplete, dir: dir}
+	if c.DropLeases {
+		p.Version, p.DropLeases = dropLeasesVersion, true
+	}
 	switch {
 	case c.Alone:
 		p.Members, p.LeftOut = []Member{n.self()}, slices.DeleteFunc(old.voters, n.isSelf)
@@ -96,16 +99,10 @@ func (n Node) saveData(from string, p Plan) (string, error) {
 	return sum, os.Rename(out.Name(), p.dataPath())
 }
 
-// RevisionOf returns the revision of this node's member, or 0 if that cannot be read, or belongs to another cluster.
-func (n Node) RevisionOf(ctx context.Context, id model.ClusterID) int64 {
-	if data, err := datadir.Inspect(datadir.Dirs{Data: n.DataDir}); err != nil || data.Cluster != id {
-		return 0
-	}
-	if old, err := n.oldCluster(ctx, Choice{}); err == nil && old.revision != 0 {
-		return old.revision
-	}
-	c, _ := rebuild.Describe(ctx, n.database(), true) // zero after an error
-	return c.Revision
+// Target describes this node for [restore.Judge].
+func (n Node) Target() restore.Target {
+	saved, _ := n.state.LoadRestore() // ignore the error, because a broken node is a reason to restore
+	return restore.Target{Config: n.config, Dirs: datadir.Dirs{Data: n.DataDir}, Etcd: n.version, Saved: saved}
 }
 
 // cluster is what this node knows about the cluster that a restore replaces.

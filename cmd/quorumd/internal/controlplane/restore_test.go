@@ -104,10 +104,6 @@ func TestRefusals(t *testing.T) {
 	wantError(t, err, "valid only for a day")
 	_, err = LoadPlan(t.TempDir(), time.Now())
 	wantError(t, err, "run 'quorumd kubeadm prepare' on one node")
-	newer := choice
-	newer.Contents.Version = "3.8.0"
-	_, err = m.node().Prepare(m.context(), newer, t.TempDir(), time.Now())
-	wantError(t, err, "runs etcd 3.7.0")
 	m.put("newest")
 	m.stop()
 
@@ -156,15 +152,8 @@ func TestChangeOfMind(t *testing.T) {
 	data := m.snapshot()
 	first := m.prepare(data)
 	served := first.Replaces
-	last := m.put("newer")
-	if got := m.node().RevisionOf(m.context(), served); got != last {
-		t.Errorf("the running member has the revision %d, want %d", got, last)
-	}
 	m.stop()
 	unused := m.restore(first).Cluster
-	if got := m.node().RevisionOf(m.context(), served); got != 0 {
-		t.Errorf("got the revision %d from the data of another cluster", got)
-	}
 
 	data.Cluster, data.Incomplete = unused, true // the agent follows the disk, and so reports this cluster, too
 	second := m.prepare(data)
