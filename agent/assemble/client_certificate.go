@@ -39,7 +39,7 @@ func ClientCertificateFrom(ctx context.Context, cfg lifecycle.ParameterConfig, a
 
 // noteCertificate saves the dates of an application's certificate in etcd, or deletes them.
 func (n *node) noteCertificate(ctx context.Context, c control.Certificate) (known bool, err error) {
-	client := n.etcd.Load()
+	client := n.etcdForOperator(ctx)
 	switch {
 	case client == nil:
 		return false, errTooEarly

@@ -15,7 +15,7 @@ func (n *node) requestRestarts(ctx context.Context, all bool) (control.Restarts,
 	if n.cfg.Etcd.HasOwner() {
 		return control.Restarts{}, control.Refusal{Reason: model.EtcdHasOwner, Text: model.OwnerRefusal}
 	}
-	client := n.etcd.Load()
+	client := n.etcdForOperator(ctx)
 	if client == nil {
 		return control.Restarts{}, errTooEarly
 	}
@@ -29,7 +29,7 @@ func (n *node) requestRestarts(ctx context.Context, all bool) (control.Restarts,
 
 // withdrawRequests implements [control.WithdrawRequests].
 func (n *node) withdrawRequests(ctx context.Context) (w control.Withdrawn, err error) {
-	client := n.etcd.Load()
+	client := n.etcdForOperator(ctx)
 	if client == nil {
 		return w, errTooEarly
 	}

@@ -257,9 +257,19 @@ func (n *node) submit(ctx context.Context, r model.Request) (model.AnswerRequest
 	return loop.Submit(ctx, r)
 }
 
+// etcdForOperator returns the client for an operator's request, or nil while the agent starts. It connects again
+// first, because the operator can have just restarted the only member.
+func (n *node) etcdForOperator(ctx context.Context) *etcd.Client {
+	client := n.etcd.Load()
+	if client != nil {
+		client.Reconnect(ctx)
+	}
+	return client
+}
+
 // readLocks reads the locks of all groups.
 func (n *node) readLocks(ctx context.Context) ([]model.Lock, error) {
-	client := n.etcd.Load()
+	client := n.etcdForOperator(ctx)
 	if client == nil {
 		return nil, errTooEarly
 	}
@@ -268,7 +278,7 @@ func (n *node) readLocks(ctx context.Context) ([]model.Lock, error) {
 
 // requestDefrags requests the defragmentation of all members, and returns their instances.
 func (n *node) requestDefrags(ctx context.Context) ([]model.InstanceID, error) {
-	client := n.etcd.Load()
+	client := n.etcdForOperator(ctx)
 	if client == nil {
 		return nil, errTooEarly
 	}
