@@ -86,6 +86,8 @@ func (c *Client) Submit(ctx context.Context, r Request) (answer string, err erro
 
 // Locks reads the locks of all groups, through the agent.
 func (c *Client) Locks(ctx context.Context) ([]peer.Lock, error) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout+peer.Timeout)
+	defer cancel()
 	var a struct {
 		Locks
 		Answer string `json:"answer"`

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/control"
-	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 func (a *app) caFinishCommand() *cobra.Command {
@@ -104,21 +103,21 @@ const caStageWithin = time.Minute
 
 // awaitCAStage waits until new connections show that all members have reached a stage.
 func awaitCAStage(ctx context.Context, agent *control.Client, stage control.CAStage) (control.CA, error) {
-	for end := time.Now().Add(caStageWithin); ; {
-		ca, err := agent.CA(ctx)
-		if err == nil && ca.Reached(stage) {
-			return ca, nil
-		}
-		if behind := ca.Behind(stage); len(behind) > 0 {
-			err = errors.New(behind[0].String())
-		} else if err == nil {
-			return ca, errors.New("the new CA was taken back: to see the state, run 'quorumd ca status'")
-		}
-		if time.Now().After(end) {
-			return ca, fmt.Errorf("timed out after %s: %w; correct that, and run 'quorumd ca finish' again", caStageWithin, err)
-		}
-		if !sleep.For(ctx, time.Second) {
-			return ca, context.Cause(ctx)
-		}
+	var ca control.CA
+	late := func(why error) error {
+		return fmt.Errorf("timed out after %s: %w; correct that, and run 'quorumd ca finish' again", caStageWithin, why)
 	}
+	err := agentWait{every: time.Second, limit: caStageWithin, absence: caStageWithin, expectsAgent: true}.until(ctx, func() (err error) {
+		ca, err = agent.CA(ctx)
+		switch behind := ca.Behind(stage); {
+		case err != nil:
+			return absent{late(err)}
+		case ca.Reached(stage):
+			return nil
+		case len(behind) > 0:
+			return notYet{late(errors.New(behind[0].String()))}
+		}
+		return errors.New("the new CA was taken back: to see the state, run 'quorumd ca status'")
+	})
+	return ca, err
 }

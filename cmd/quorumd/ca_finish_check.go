@@ -11,30 +11,32 @@ import (
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // checkFinish returns an error if quorumd ca finish could not reach its end. Otherwise it returns the state, and
 // the other changes that its restarts would apply. It waits a little for agents that have just started.
 func (a *app) checkFinish(ctx context.Context, agent *control.Client, revoke []string) (ca control.CA, others []string, err error) {
-	for until := time.Now().Add(agentsWithin); ; {
-		if ca, err = agent.EndOldCA(ctx, control.EndOldCA{Revoke: revoke, Check: true}); err != nil || ca.Code != "" {
-			return ca, nil, err
+	err = agentWait{every: time.Second, limit: agentsWithin}.until(ctx, func() (err error) {
+		others = nil
+		switch ca, err = agent.EndOldCA(ctx, control.EndOldCA{Revoke: revoke, Check: true}); {
+		case leavesOutcomeOpen(err):
+			return absent{err}
+		case err != nil, ca.Code != "":
+			return err
 		}
 		own, err := agent.Status(ctx)
 		if errors.Is(err, peer.ErrUnreachable) {
-			return ca, nil, err
+			return absent{err}
 		}
 		if err == nil {
 			others, err = a.checkRestarts(ctx, own, ca.AcceptsOld)
 		}
-		if err == nil {
-			return ca, others, nil
+		if err != nil {
+			return notYet{control.Refusal{Text: "nothing was changed, and the old CA still has access, because the members cannot all restart: " + err.Error()}}
 		}
-		if time.Now().After(until) || !sleep.For(ctx, time.Second) {
-			return ca, nil, control.Refusal{Text: "nothing was changed, and the old CA still has access, because the members cannot all restart: " + err.Error()}
-		}
-	}
+		return nil
+	})
+	return ca, others, err
 }
 
 // checkRestarts asks the agent of each member whether it can restart etcd. It returns their pending changes

@@ -76,7 +76,7 @@ func (a *app) sayBegun(ctx context.Context, agent *control.Client) (peer.Lock, e
 	if err != nil {
 		return peer.Lock{}, fmt.Errorf("it is unknown whether a member has already begun: %w; to see that, run: quorumd lock status", err)
 	}
-	lock, _ := membersLock(locks)
+	lock := membersLock(locks)
 	for _, h := range lock.Holders {
 		if r := model.LockReason(h.Reason); r == model.LockForChange || r == model.LockForDefrag {
 			a.ui.say("%s holds the lock already (%s), and can still complete that step.", clean(h.Instance), r)

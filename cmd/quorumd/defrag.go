@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -71,9 +70,6 @@ func copyDatabaseCommand() *cobra.Command {
 	}
 }
 
-// defragEvery is how often defragAll checks which requests are complete.
-const defragEvery = time.Second
-
 // defragAll requests the defragmentation of all members, and reports the result of each one.
 func (a *app) defragAll(ctx context.Context, agent *control.Client) error {
 	members, err := agent.RequestDefrags(ctx)
@@ -94,24 +90,9 @@ func (a *app) followDefrags(ctx context.Context, agent *control.Client, left []m
 		members = "1 member"
 	}
 	u.say("The agents defragment %s. They continue if you interrupt this command.", members)
-	tick := time.NewTicker(defragEvery)
-	defer tick.Stop()
 	all, failed, waits := len(left), 0, waitPrinter{app: a}
-	for len(left) > 0 {
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-tick.C:
-		}
-		locks, err := agent.Locks(ctx)
-		if errors.Is(err, peer.ErrUnreachable) {
-			return err
-		}
-		if err != nil {
-			continue // try again, because etcd may be unavailable only for a moment
-		}
-		status, _ := agent.Status(ctx) // after an error, the members are unknown
-		lock, _ := membersLock(locks)
+	return waits.follow(ctx, agent, func(status peer.Status, locks []peer.Lock) error {
+		lock := membersLock(locks)
 		left = slices.DeleteFunc(left, func(id model.InstanceID) bool {
 			result := defragResult(locks, string(id))
 			switch {
@@ -129,11 +110,14 @@ func (a *app) followDefrags(ctx context.Context, agent *control.Client, left []m
 			}
 			return true
 		})
-	}
-	if failed > 0 {
-		return fmt.Errorf("%d of %d members were not defragmented", failed, all)
-	}
-	return nil
+		switch {
+		case len(left) > 0:
+			return notYet{}
+		case failed > 0:
+			return fmt.Errorf("%d of %d members were not defragmented", failed, all)
+		}
+		return nil
+	})
 }
 
 // sayIfOnline says if etcd kept running during the last defragmentation on an instance, and why. Only that

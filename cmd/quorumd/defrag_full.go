@@ -17,7 +17,13 @@ import (
 func (u *ui) defragFull(ctx context.Context, agent *control.Client) error {
 	// An older status can lack the alarm, or a compaction that the operator has just made.
 	began := time.Now()
-	if _, err := awaitProbe(ctx, agent, began); err != nil {
+	_, err := agentWait{limit: probeWithin, expectsAgent: true}.untilStatus(ctx, agent, func(s peer.Status) error {
+		if !hasProbeAfter(s, began) {
+			return notYet{}
+		}
+		return nil
+	})
+	if err != nil {
 		return err
 	}
 	if _, err := agent.Submit(ctx, control.Request{Kind: string(model.RequestDefragAll)}); err != nil {
@@ -25,25 +31,29 @@ func (u *ui) defragFull(ctx context.Context, agent *control.Client) error {
 	}
 	u.say("A database is full. The agents defragment the full members, one after the other, and end the alarm. They continue if you interrupt this command.")
 	f := fullProgress{u: u, shown: map[string]model.SpaceState{}}
-	for {
-		s, err := awaitProbe(ctx, agent, time.Now())
-		if err != nil {
-			return err
+	shown := time.Now()
+	_, err = followStatus(ctx, agent, func(s peer.Status) error {
+		// An agent that has restarted knows no alarm at first, so only a probe proves the end of the alarm.
+		isOverdue := s.Space != nil && time.Since(shown) > probeWithin
+		if !hasProbeAfter(s, shown) && !isOverdue {
+			return notYet{}
 		}
+		shown = time.Now()
 		if done, err := f.show(s); done {
 			return err
 		}
-	}
+		return notYet{}
+	})
+	return err
 }
 
-// awaitProbe returns the first status with a probe of etcd that began after a given time. If no
-// member responds, it returns the status after probeWithin.
-func awaitProbe(ctx context.Context, agent *control.Client, after time.Time) (peer.Status, error) {
-	const probeWithin = 10 * time.Second
-	return awaitStatus(ctx, agent, func(s peer.Status) (bool, error) {
-		return time.Since(after) > probeWithin || slices.ContainsFunc(s.Facts, func(f peer.Fact) bool {
-			return strings.HasPrefix(f.Name, peer.FactHealth) && f.Observed && f.AgeSeconds < s.Decision.Time.Sub(after).Seconds()
-		}), nil
+// probeWithin is how long the agent can take for its next probe of a member that responds.
+const probeWithin = 10 * time.Second
+
+// hasProbeAfter reports whether a status has a probe of etcd that began after a given time.
+func hasProbeAfter(s peer.Status, after time.Time) bool {
+	return slices.ContainsFunc(s.Facts, func(f peer.Fact) bool {
+		return strings.HasPrefix(f.Name, peer.FactHealth) && f.Observed && f.AgeSeconds < s.Decision.Time.Sub(after).Seconds()
 	})
 }
 

@@ -15,12 +15,14 @@ import (
 
 	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/sleep"
-	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 	"github.com/quorumd/quorumd/cmd/quorumd/internal/kubeadm"
 	"github.com/quorumd/quorumd/units"
+	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 )
 
 func (a *app) setupKubeadmCommand() *cobra.Command {
@@ -197,14 +199,17 @@ const adoptsWithin = 30 * time.Second
 func (a *app) awaitAdoption(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, adoptsWithin)
 	defer cancel()
-	for path := a.controlPath(""); sleep.For(ctx, statusPoll); {
-		// The agent does not respond at first.
-		if s, err := localStatus(ctx, path); err == nil && s.Reason(string(model.ConcernJoin)) == string(model.Healthy) {
-			a.ui.say("The agent runs next to member %s of etcd. To see the cluster, run: quorumd status", s.Record.Member)
-			return nil
+	s, err := agentWait{absence: adoptsWithin, expectsAgent: true}.untilStatus(ctx, control.NewClient(a.controlPath("")), func(s peer.Status) error {
+		if s.Reason(string(model.ConcernJoin)) != string(model.Healthy) {
+			return notYet{}
 		}
+		return nil
+	})
+	if err != nil {
+		return errors.New("the agent is enabled, but has not found a healthy etcd on this node yet; to see why, run: quorumd status")
 	}
-	return errors.New("the agent is enabled, but has not found a healthy etcd on this node yet; to see why, run: quorumd status")
+	a.ui.say("The agent runs next to member %s of etcd. To see the cluster, run: quorumd status", s.Record.Member)
+	return nil
 }
 
 // awaitsSetup returns an error on a node of kubeadm that has no configuration. The defaults are those of AWS, so

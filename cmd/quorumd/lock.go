@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,6 @@ import (
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // pollAgainEvery is how often 'lock acquire --wait' repeats its request. The agent deletes this
@@ -76,27 +76,27 @@ cluster of one. A command that was refused (exit code 4) does not acquire the lo
 // passed, or a retry cannot succeed.
 func (a *app) acquire(ctx context.Context, c *control.Client, why string, wait time.Duration) (string, error) {
 	deadline := time.Now().Add(wait)
-	printed := ""
-	for {
+	var answer, printed string
+	err := agentWait{every: pollAgainEvery}.until(ctx, func() (err error) {
 		// The last request sets Waits to false, so that the agent deletes this node's position in
 		// the queue. Otherwise the agent would acquire the lock after this command has failed.
 		last := time.Now().Add(pollAgainEvery).After(deadline)
-		answer, err := c.Submit(ctx, control.Request{Kind: string(model.LockAcquire), Why: why, Waits: !last})
-		var refused control.Refusal
-		if err == nil || last || errors.Is(err, peer.ErrUnreachable) {
-			return answer, err
-		}
-		if errors.As(err, &refused) && (refused.Reason == model.InstanceTerminating || refused.Reason == model.RequestRefused || model.EndsWait(refused.Reason)) {
-			return "", err
+		answer, err = c.Submit(ctx, control.Request{Kind: string(model.LockAcquire), Why: why, Waits: !last})
+		refused, _ := errors.AsType[control.Refusal](err)
+		isFinal := refused.Reason == model.InstanceTerminating || refused.Reason == model.RequestRefused || model.EndsWait(refused.Reason)
+		switch {
+		case errors.Is(err, peer.ErrUnreachable):
+			return absent{err}
+		case err == nil, last, isFinal:
+			return err
 		}
 		if problem := err.Error(); problem != printed {
 			printed = problem
 			a.ui.say("waiting: %s", clean(problem))
 		}
-		if !sleep.For(ctx, pollAgainEvery) {
-			return "", ctx.Err()
-		}
-	}
+		return notYet{}
+	})
+	return answer, err
 }
 
 func (a *app) lockReleaseCommand() *cobra.Command {
@@ -132,7 +132,7 @@ succeeds.`,
 		if len(args) == 1 {
 			id = args[0]
 		}
-		return a.release(cmd.Context(), path, id, yes)
+		return explainUnreachable(path, a.release(cmd.Context(), control.NewClient(path), id, yes))
 	}
 	return cmd
 }
@@ -140,19 +140,22 @@ succeeds.`,
 // release releases the lock of an instance. The request contains the revision of the lock that the
 // command has shown to the operator, so that the agent does not release a lock that was acquired
 // later.
-func (a *app) release(ctx context.Context, path, id string, yes bool) error {
-	s, err := localStatus(ctx, path)
-	if err != nil && !errors.Is(err, peer.ErrStalled) {
-		return err
-	}
-	if id == "" {
-		id = s.Instance
-	}
-	c := control.NewClient(path)
-	locks, err := c.Locks(ctx)
+func (a *app) release(ctx context.Context, c *control.Client, id string, yes bool) error {
+	var s peer.Status
+	var locks []peer.Lock
+	err := agentWait{}.until(ctx, func() (err error) {
+		if s, err = c.Status(ctx); err == nil || errors.Is(err, peer.ErrStalled) {
+			locks, err = c.Locks(ctx)
+		}
+		if err != nil {
+			return absent{fmt.Errorf("no lock was released: %w; run the command again when 'quorumd status' shows that etcd serves", err)}
+		}
+		return nil
+	})
 	if err != nil {
 		return err
 	}
+	id = cmp.Or(id, s.Instance)
 	group, h, found := lockOf(locks, id)
 	if !found && id != s.Instance {
 		_, err := fmt.Fprintf(a.ui.out, "%s does not hold the lock\n", clean(id))
@@ -165,7 +168,7 @@ func (a *app) release(ctx context.Context, path, id string, yes bool) error {
 	}
 	// Send the request even if the node holds no lock, because the request also ends a running 'lock
 	// acquire --wait'.
-	answer, err := c.Submit(ctx, control.Request{Kind: string(model.LockRelease), Instance: id, Revision: h.Revision})
+	answer, err := agentWait{expectsAgent: true}.untilAnswer(ctx, c, control.Request{Kind: string(model.LockRelease), Instance: id, Revision: h.Revision})
 	if err != nil {
 		return err
 	}

@@ -185,19 +185,21 @@ func seesLoss(r recoverOutput, s peer.Status) bool {
 // statusAfterSearch returns the agent's status. A new node first reads the backup store to find the
 // newest backup, so statusAfterSearch waits for that, for at most 30 seconds (findTimeout).
 func statusAfterSearch(ctx context.Context, socket string) (peer.Status, error) {
-	for until := time.Now().Add(findTimeout); ; {
-		s, err := localStatus(ctx, socket)
+	var s peer.Status
+	err := agentWait{limit: findTimeout}.until(ctx, func() (err error) {
+		s, err = localStatus(ctx, socket)
 		failed := s.Fact(peer.FactStore).Error != "" || s.Fact(peer.FactRegion).Error != ""
-		stillSearches := err == nil && !failed && awaitsWitness(s)
-		if !stillSearches || time.Now().After(until) {
-			return s, err
+		switch {
+		case errors.Is(err, peer.ErrStalled):
+			return err
+		case err != nil:
+			return absent{err}
+		case !failed && awaitsWitness(s):
+			return notYet{}
 		}
-		select {
-		case <-ctx.Done():
-			return s, ctx.Err()
-		case <-time.After(500 * time.Millisecond):
-		}
-	}
+		return nil
+	})
+	return s, err
 }
 
 // awaitsWitness reports whether the agent has not read all sources that can know a cluster.

@@ -42,7 +42,7 @@ restarts.`,
 
 // rejoin requests the replacement of this node's member, and prints each step until it is complete.
 func (u *ui) rejoin(ctx context.Context, agent *control.Client) error {
-	before, err := agent.Status(ctx)
+	before, err := agentWait{}.untilStatus(ctx, agent, func(peer.Status) error { return nil })
 	if err != nil {
 		return err
 	}
@@ -52,13 +52,13 @@ func (u *ui) rejoin(ctx context.Context, agent *control.Client) error {
 	}
 	u.say("Accepted: %s. The agent continues if you interrupt this command.", clean(answer))
 	var printed peer.Verdict
-	s, err := awaitStatus(ctx, agent, func(s peer.Status) (bool, error) {
-		step, done, err := rejoinStep(s, before.Record.Member)
-		if !done && err == nil && step.Reason != printed.Reason && !isMomentary(step.Reason) {
+	s, err := followStatus(ctx, agent, func(s peer.Status) error {
+		step, err := rejoinStep(s, before.Record.Member)
+		if errors.As(err, new(notYet)) && step.Reason != printed.Reason && !isMomentary(step.Reason) {
 			printed = step
 			u.say("%s", clean(strings.TrimSuffix(step.Reason+": "+step.Detail, ": ")))
 		}
-		return done, err
+		return err
 	})
 	if err == nil && s.Record.Terminating == nil {
 		_, err = fmt.Fprintf(u.out, "This node is a healthy voter again, as member %s. Its old data is archived.\n", s.Record.Member)
@@ -74,18 +74,21 @@ func isMomentary(reason string) bool {
 	return false
 }
 
-// rejoinStep returns what a node does to replace the member old, and whether nothing is left to wait for.
-// It returns an error if the agent no longer replaces that member.
-func rejoinStep(s peer.Status, old model.MemberID) (step peer.Verdict, done bool, err error) {
+// rejoinStep returns what a node does to replace the member old, and the result for [agentWait.until].
+func rejoinStep(s peer.Status, old model.MemberID) (step peer.Verdict, err error) {
 	join, verify := s.Verdict(string(model.ConcernJoin)), s.Verdict(string(model.ConcernVerify))
 	_, listed := s.Members.Find(old)
+	hasOld, hasRequest := s.Record.Member == old, s.Verify != nil && s.Verify.Rejoins
+	isRemoved := !hasOld || !listed
 	switch {
-	case s.Record.Terminating != nil:
-		return step, true, nil
-	case s.Record.Member != old || !listed:
-		return join, s.Record.Member != old && join.Reason == string(model.Healthy), nil
-	case s.Verify != nil && s.Verify.Rejoins:
-		return verify, false, nil
+	case hasOld && s.Members.Voters() == 0:
+		return step, absent{errors.New("the agent has restarted, and cannot read the members, so it is unknown whether the member is removed; to see the next step, run: quorumd status")}
+	case s.Record.Terminating != nil && (isRemoved || hasRequest), !hasOld && join.Reason == string(model.Healthy):
+		return step, nil
+	case isRemoved:
+		return join, notYet{}
+	case hasRequest:
+		return verify, notYet{}
 	}
-	return verify, false, errors.New(strings.TrimSuffix("the agent has not removed the member: "+verify.Detail, ": ") + "\nTo see the next step, run: quorumd status")
+	return verify, errors.New(strings.TrimSuffix("the agent has not removed the member: "+verify.Detail, ": ") + "\nTo see the next step, run: quorumd status")
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 func (a *app) restartCommand() *cobra.Command {
@@ -48,12 +47,8 @@ see their progress, or to continue after you have corrected a failure.`,
 	return cmd
 }
 
-const (
-	// restartEvery is how often restartMembers reads the progress.
-	restartEvery = time.Second
-	// agentsWithin is how long an agent can take to know the others, for example after the script of init has restarted them.
-	agentsWithin = 20 * time.Second
-)
+// agentsWithin is how long an agent can take to know the others, for example after the script of init has restarted them.
+const agentsWithin = 20 * time.Second
 
 // restartMembers requests the restart of this node's member, or of all members with a pending change, and
 // waits for the results.
@@ -85,41 +80,27 @@ func (a *app) followRestarts(ctx context.Context, agent *control.Client, request
 	}
 	a.ui.say("The agents restart one member at a time. They continue if you interrupt this command.")
 	progress := restartProgress{waitPrinter: waitPrinter{app: a}, left: request.Instances}
-	for answered := time.Now(); len(progress.left) > 0; {
-		if !sleep.For(ctx, restartEvery) {
-			return context.Cause(ctx)
-		}
-		locks, err := agent.Locks(ctx)
-		if !errors.Is(err, peer.ErrUnreachable) {
-			answered = time.Now()
-		} else if time.Since(answered) > agentsWithin {
-			return err
-		}
-		status, _ := agent.Status(ctx)                 // after an error, the members are unknown
-		if lock, found := membersLock(locks); !found { // etcd can be unavailable, for example while its only member restarts
-			progress.showWait(ctx, status, model.InstanceID(status.Instance))
-		} else if err := progress.update(ctx, status, lock); err != nil {
-			return err
-		}
+	if len(progress.left) == 0 {
+		return nil
 	}
-	return nil
+	return progress.follow(ctx, agent, func(status peer.Status, locks []peer.Lock) error {
+		lock := membersLock(locks)
+		if err := progress.update(ctx, status, lock); err != nil || len(progress.left) == 0 {
+			return err
+		}
+		return notYet{}
+	})
 }
 
 // awaitAgents returns this node's status, or an error unless each agent that must act can do so. The agent of
 // an earlier release would never end its request.
 func awaitAgents(ctx context.Context, agent *control.Client, all bool) (peer.Status, error) {
-	for until := time.Now().Add(agentsWithin); ; {
-		s, err := agent.Status(ctx)
-		if errors.Is(err, peer.ErrUnreachable) {
-			return s, err
+	return agentWait{limit: agentsWithin}.untilStatus(ctx, agent, func(s peer.Status) error {
+		if err := missingAgents(s, all); err != nil {
+			return notYet{err}
 		}
-		if err == nil {
-			err = missingAgents(s, all)
-		}
-		if err == nil || time.Now().After(until) || !sleep.For(ctx, statusPoll) {
-			return s, err
-		}
-	}
+		return nil
+	})
 }
 
 func missingAgents(s peer.Status, all bool) error {

@@ -71,15 +71,15 @@ func compareNow(ctx context.Context, agent *control.Client) (peer.Status, seenMe
 		return peer.Status{}, nil, err
 	}
 	readMembers() // an agent that has just started can have waited for its first member list
-	s, err := awaitStatus(ctx, agent, func(s peer.Status) (bool, error) {
+	s, err := followStatus(ctx, agent, func(s peer.Status) error {
 		seen.add(s)
 		switch v := s.Verify; {
 		case v != nil && v.Comparing:
-			return false, nil
+			return notYet{}
 		case v == nil || v.Own == nil || v.Own.AgeSeconds+s.AgeSeconds > time.Since(began).Seconds():
-			return false, errors.New("the agent has restarted during the comparison: run the command again")
+			return errors.New("the agent has restarted during the comparison: run the command again")
 		}
-		return true, nil
+		return nil
 	})
 	return s, seen, err
 }

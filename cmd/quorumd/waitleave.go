@@ -10,7 +10,6 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 const (
@@ -60,33 +59,30 @@ Exit codes:
 // waitLeave polls the agent until the node has left or is not leaving, or until ctx ends. It prints
 // each new reason once.
 func (a *app) waitLeave(ctx context.Context, read statusFunc) error {
-	responded, printed := time.Now(), ""
-	for {
+	printed := ""
+	err := agentWait{every: leavePoll, absence: leaveNoResponse, expectsAgent: true}.until(ctx, func() error {
 		s, err := pollOnce(ctx, read)
-		switch {
-		case err == nil:
-			responded = time.Now()
-			reason, waits := leaveReason(s)
-			if reason == string(model.Idle) {
-				reason = "this node is not leaving"
-			}
-			if !waits {
-				a.ui.say("Nothing to wait for: %s.", clean(reason))
-				return nil
-			}
-			if reason != printed {
-				a.ui.say("Waiting: %s.", clean(reason))
-				printed = reason
-			}
-		case ctx.Err() != nil:
-			return leaveTimeout(ctx, printed)
-		case time.Since(responded) >= leaveNoResponse:
-			return err
+		if err != nil {
+			return absent{err}
 		}
-		if !sleep.For(ctx, leavePoll) {
-			return leaveTimeout(ctx, printed)
+		reason, waits := leaveReason(s)
+		if reason == string(model.Idle) {
+			reason = "this node is not leaving"
 		}
+		if !waits {
+			a.ui.say("Nothing to wait for: %s.", clean(reason))
+			return nil
+		}
+		if reason != printed {
+			a.ui.say("Waiting: %s.", clean(reason))
+			printed = reason
+		}
+		return notYet{}
+	})
+	if err != nil && ctx.Err() != nil {
+		return leaveTimeout(ctx, printed)
 	}
+	return err
 }
 
 func pollOnce(ctx context.Context, read statusFunc) (peer.Status, error) {

@@ -2,18 +2,45 @@ package main
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // waitPrinter shows what the open requests of quorumd restart or quorumd defrag wait for. It prints each line once.
 type waitPrinter struct {
 	*app
 	shown []string
+}
+
+// follow follows requests that are stored with the lock, so they survive a restart of the agent. It waits for etcd
+// as long as the agent responds, because the requested work can stop the only member for minutes.
+func (p *waitPrinter) follow(ctx context.Context, agent *control.Client, look func(peer.Status, []peer.Lock) error) error {
+	const every = time.Second
+	if !sleep.For(ctx, every) { // until the agents have read the requests, their reasons are about other work
+		return context.Cause(ctx)
+	}
+	return agentWait{every: every, expectsAgent: true}.until(ctx, func() error {
+		locks, unread := agent.Locks(ctx)
+		if errors.Is(unread, peer.ErrUnreachable) {
+			return absent{unread}
+		}
+		status, err := agent.Status(ctx)
+		switch {
+		case err != nil:
+			return absent{err}
+		case unread != nil:
+			p.showWait(ctx, status, model.InstanceID(status.Instance))
+			return notYet{}
+		}
+		return look(status, locks)
+	})
 }
 
 func (p *waitPrinter) sayOnce(line string) {
@@ -62,11 +89,11 @@ func (p *waitPrinter) showWait(ctx context.Context, own peer.Status, id model.In
 	return true
 }
 
-// membersLock returns the lock of etcd's members, and whether there is one.
-func membersLock(locks []peer.Lock) (peer.Lock, bool) {
+// membersLock returns the lock of etcd's members, which is empty if etcd has no key of it.
+func membersLock(locks []peer.Lock) peer.Lock {
 	i := slices.IndexFunc(locks, func(l peer.Lock) bool { return l.Group == model.MembersGroup })
 	if i < 0 {
-		return peer.Lock{}, false
+		return peer.Lock{}
 	}
-	return locks[i], true
+	return locks[i]
 }
