@@ -34,6 +34,10 @@ func (c *Client) linkKey(id model.MemberID) string {
 // cluster.
 func (c *Client) reportPrefix() string { return c.prefix() + "recovered/" }
 
+// removalPrefix is the prefix of the removals that quorumd remove has begun. Each key ends with the member's id,
+// and has the name of its node.
+func (c *Client) removalPrefix() string { return c.prefix() + "removals/" }
+
 // roster contains the member list, and quorumd's own keys about the members.
 type roster struct {
 	model.MemberList
@@ -64,7 +68,8 @@ func (c *Client) readRoster(ctx context.Context, e *endpoint) (roster, error) {
 	// Read the keys before the member list, because a removal deletes a member's keys last. If the
 	// list came first, it could still contain a member whose keys are already deleted.
 	keys, err := e.cl.Txn(ctx).Then(clientv3.OpGet(c.joinPrefix(), clientv3.WithPrefix()), clientv3.OpGet(c.linkPrefix(), clientv3.WithPrefix()),
-		clientv3.OpGet(c.reportPrefix(), clientv3.WithPrefix(), clientv3.WithKeysOnly()), c.getCertificates()).Commit()
+		clientv3.OpGet(c.reportPrefix(), clientv3.WithPrefix(), clientv3.WithKeysOnly()), c.getCertificates(),
+		clientv3.OpGet(c.removalPrefix(), clientv3.WithPrefix())).Commit()
 	if err != nil {
 		return roster{}, err
 	}
@@ -108,6 +113,9 @@ func (c *Client) readRoster(ctx context.Context, e *endpoint) (roster, error) {
 	c.addJoins(&r, joins)
 	c.addLinks(&r, links)
 	r.Certificates = c.parseCertificates(keys.Responses[3].GetResponseRange().GetKvs())
+	for _, kv := range keys.Responses[4].GetResponseRange().GetKvs() {
+		r.Removals = append(r.Removals, model.InstanceID(kv.Value), model.InstanceID(strings.TrimPrefix(string(kv.Key), c.removalPrefix())))
+	}
 	return r, nil
 }
 

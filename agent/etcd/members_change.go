@@ -195,6 +195,18 @@ func (c *Client) remove(ctx context.Context, which model.RemoveMember) error {
 	return c.deleteKey(ctx, c.joinKey(instance), j.mod)
 }
 
+// saveRemoval saves an operator's removal before it begins, because etcd forgets the name of a removed member.
+func (c *Client) saveRemoval(ctx context.Context, e *endpoint, which model.RemoveMember) error {
+	if which.Node == "" {
+		return nil
+	}
+	_, err := e.cl.Put(ctx, c.removalPrefix()+which.Member.String(), string(which.Node))
+	if errors.Is(err, rpctypes.ErrNoSpace) || errors.Is(err, rpctypes.ErrCorrupt) {
+		return nil // the alarm can need this removal to end
+	}
+	return err
+}
+
 // deleteKey deletes a key, if it still has the revision mod.
 func (c *Client) deleteKey(ctx context.Context, key string, mod int64) error {
 	return c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
@@ -224,6 +236,9 @@ func (c *Client) readThroughOther(ctx context.Context, which model.RemoveMember,
 			return fmt.Errorf("%w: this is a member of cluster %s, not %s", errSkipped, got, which.Cluster)
 		}
 		if remove {
+			if err := c.saveRemoval(ctx, e, which); err != nil {
+				return err
+			}
 			_, err := e.cl.MemberRemove(ctx, uint64(which.Member))
 			if err != nil && !errors.Is(err, rpctypes.ErrMemberNotFound) {
 				return err

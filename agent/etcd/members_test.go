@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -195,13 +196,16 @@ func testRemoveVoter(t *testing.T, c *Client, joiner *etcdproc.Member, id model.
 
 	// A member must be removed through another member, even if the removed member's own endpoint
 	// comes first.
-	must(t, c.Remove(ctx, model.RemoveMember{Member: id, Cluster: cluster, Instance: "i-d"}))
+	must(t, c.Remove(ctx, model.RemoveMember{Member: id, Cluster: cluster, Instance: "i-d", Node: "d"}))
 	// A repeated removal must succeed.
 	must(t, c.Remove(ctx, model.RemoveMember{Member: id, Cluster: cluster, Instance: "i-d"}))
 	l, err := c.Members(ctx)
 	must(t, err)
 	if _, ok := l.Find(id); ok || len(l.Joins) != 0 {
 		t.Errorf("after the removal of %s, the member list is %+v, want neither this member nor join keys", id, l)
+	}
+	if want := []model.InstanceID{"d", model.InstanceID(id.String())}; !slices.Equal(l.Removals, want) {
+		t.Errorf("the saved removals are %v, want %v", l.Removals, want)
 	}
 	must(t, joiner.WaitExit(ctx))
 

@@ -42,9 +42,11 @@ func TestRemoveNode(t *testing.T) {
 		ended     = func(s *scene) { s.view.Requests, s.view.Started = nil, t0.Add(-time.Hour) }
 		full      = func(s *scene) { fillDatabases(&s.view, 50, 100, 50) }
 		unadopted = func(s *scene) { delete(s.view.Members.Value.Instances, 3) }
+		saved     = func(s *scene) { s.view.Members.Value.Removals = []model.InstanceID{"c", "3"} }
+		repeated  = func(s *scene) { s.view.Requests[0].ID = "2" }
 		decides   = func(s *scene) { s.decide() }
 	)
-	const acquires, removes, releases = `^model.AcquireLock.*Reason:removing`, `^model.RemoveMember\{Member:3 `, `^model.ReleaseLock.*Revision:7`
+	const acquires, removes, releases = `^model.AcquireLock.*Reason:removing`, `^model.RemoveMember\{Member:3 .*Node:c`, `^model.ReleaseLock.*Revision:7`
 	for story, c := range map[string]struct {
 		changes []change
 		want    string // a pattern for the action
@@ -62,6 +64,11 @@ func TestRemoveNode(t *testing.T) {
 		"it is done":               {[]change{decides, gone}, `OK:true.*c is removed, and the cluster has 2 voters`},
 		"the command has ended":    {[]change{off, locked, ended}, releases},
 		"a removal can be pending": {[]change{off, locked, ended, func(s *scene) { s.view.Outcomes["remove-member/3"] = model.Outcome{Failures: 1, Ended: t0} }}, `^<nil>`},
+
+		"a repeat":                  {[]change{decides, gone, repeated}, `OK:true.*c is removed`},
+		"a repeat on another agent": {[]change{saved, gone}, `OK:true.*c is removed`},
+		"a repeat after a failure":  {[]change{saved}, acquires},
+		"a typo after a removal":    {[]change{decides, saved, gone, repeated, name("cc")}, `OK:false.*cc has no member`},
 
 		"a typo":                    {[]change{name("cc")}, `OK:false.*cc has no member.*belong to a, b, c`},
 		"a listed node":             {[]change{name("b")}, `OK:false.*b is still on the list`},

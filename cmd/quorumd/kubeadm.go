@@ -20,9 +20,9 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/sleep"
+	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 	"github.com/quorumd/quorumd/cmd/quorumd/internal/kubeadm"
 	"github.com/quorumd/quorumd/units"
-	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 )
 
 func (a *app) setupKubeadmCommand() *cobra.Command {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -28,7 +29,8 @@ quorum, or if the cluster needs the node's copy of the data. It removes a voter 
 serves only while all other voters are healthy.
 
 The agent works only while the command runs. After an interruption or a refusal, run the same
-command again. On AWS, terminate the instance in its group instead.`,
+command again. If it has already removed the member, it succeeds. On AWS,
+terminate the instance in its group instead.`,
 		Example: `  quorumd remove etcd-c`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 || !model.InstanceID(args[0]).ValidName() {
@@ -40,12 +42,20 @@ command again. On AWS, terminate the instance in its group instead.`,
 	socketFlag(cmd, &socket)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		path := a.controlPath(socket)
-		answer, err := control.NewClient(path).Submit(cmd.Context(), control.Request{Kind: string(model.RemoveNode), Instance: args[0]})
-		if err != nil {
-			return explainUnreachable(path, err)
-		}
-		_, err = fmt.Fprintf(a.ui.out, "%s.\nIf the machine still exists, switch it off, and wipe its disk, because it has etcd's data and keys.\n", clean(answer))
-		return err
+		return a.remove(cmd.Context(), path, args[0])
 	}
 	return cmd
+}
+
+// remove repeats its request after a lost answer, because the agent answers each one from a new member list.
+func (a *app) remove(ctx context.Context, path, node string) error {
+	answer, err := agentWait{}.untilAnswer(ctx, control.NewClient(path), control.Request{Kind: string(model.RemoveNode), Instance: node})
+	if leavesOutcomeOpen(err) {
+		return fmt.Errorf("%w\nIt is unknown whether %s still has a member. To find that out and to continue, run again: quorumd remove %[2]s", explainUnreachable(path, err), node)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(a.ui.out, "%s.\nIf the machine still exists, switch it off, and wipe its disk, because it has etcd's data and keys.\n", clean(answer))
+	return err
 }

@@ -76,7 +76,7 @@ func (l *caLab) dropLast() *plainMachine {
 	gone.PowerOff()
 	l.all = l.all[:len(l.all)-1]
 	l.updateByScript(l.all, "--nodes "+nodeList(l.all))
-	l.home.await("quorumd remove " + gone.Name() + " || quorumd status | grep '2 of 2 voters'") // an election can swallow the answer
+	l.home.await("quorumd remove " + gone.Name())
 	return gone
 }
 

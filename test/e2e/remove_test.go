@@ -48,7 +48,7 @@ func TestRemoveOnStatic(t *testing.T) {
 	unlist(off, a, b)
 	o.expect(o.follow(b.Host, model.CmdRemove, off.Name()+" is not on the list"), "the cluster has 2 voters")
 	a.run("quorumd lock status | grep 'slots 1, free'")
-	a.refuses("quorumd remove "+off.Name(), "already removed")
+	o.expect(a.run("quorumd remove "+off.Name()), off.Name()+" is removed") // a repeat, on another node
 
 	t.Log("both machines run with their old lists, and stay out")
 	if err := off.Start(ctx); err != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // This file removes the member of another node for an operator (quorumd remove). The node must be on no list,
-// because it would otherwise join again. The agent acts only while the command waits, and saves nothing.
+// because it would otherwise join again. The agent acts only while the command waits.
 
 // RemoveNode returns the next step for a request to remove a node. It refuses unless that step follows soon.
 func RemoveNode(p *know.Pass, r model.Request) model.Verdict {
@@ -149,7 +149,9 @@ func removeMember(p *know.Pass, m model.Member) model.Verdict {
 		if ver, moves := disrupt.MoveLeaderFirst(p, m.ID); moves && !p.IsFailing(m) {
 			return ver
 		}
-		return model.Verdict{Reason: model.RemovingNode, Detail: fmt.Sprintf("%s (%s)", m.ID, nodeOf(p, m)), Action: p.Remove(m, p.List.Instance(m), "removed by an operator")}
+		action := p.Remove(m, p.List.Instance(m), "removed by an operator")
+		action.Node = nodeOf(p, m)
+		return model.Verdict{Reason: model.RemovingNode, Detail: fmt.Sprintf("%s (%s)", m.ID, nodeOf(p, m)), Action: action}
 	}
 	if NeedsNoSlot(p, m) {
 		if why, blocked := disrupt.BlockedByHolder(p, m, model.LockForRemoval); blocked {
@@ -210,7 +212,9 @@ func servingBlocker(p *know.Pass, m model.Member) (model.Verdict, bool) {
 // afterRemoval releases the slots of a node without a member and of this node, and then answers. It also continues
 // a command that was interrupted after the removal.
 func afterRemoval(p *know.Pass, r model.Request) model.Verdict {
-	if _, holds := p.SlotOf(r.Instance); holds {
+	// During an alarm, etcd cannot save the removal, so only this agent knows it.
+	wasMember := slices.Contains(p.List.Removals, r.Instance) || p.State.Removal.Node == r.Instance
+	if _, holds := p.SlotOf(r.Instance); holds || wasMember && p.State.Removal.Request != r.ID {
 		p.State.Removal = model.NodeRemoval{Request: r.ID, Node: r.Instance}
 	}
 	if p.State.Removal.Request != r.ID {
