@@ -14,6 +14,9 @@ import (
 type nodeChange struct {
 	// stateDir has the lock that excludes this node's other commands.
 	stateDir string
+	// yields is set if act leaves the work to the agent, to etcd or to the backup store. Such a change does not begin
+	// during another command, but takes no lock, because its long wait must not block a restore.
+	yields bool
 	// check returns an error if the change must not happen now, and otherwise the facts on which the operator's answer
 	// rests. Each fact is a clause, such as "the agent of etcd-b responds". It changes nothing.
 	check func(context.Context) (facts []string, err error)
@@ -37,14 +40,14 @@ func askAndAct(ctx context.Context, c nodeChange) error {
 			return err
 		}
 	}
-	lock, err := record.Store{Dir: c.stateDir}.LockCommands()
+	unlock, err := c.excludeCommands()
 	if errors.Is(err, record.ErrCommandRuns) {
 		return fmt.Errorf("nothing was changed, because %w: wait until it has ended, and run: quorumd status", err)
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	defer lock.Close() // ignore the error, because the end of the process releases the lock, too
+	defer unlock() // ignore the error, because the end of the process releases the lock, too
 	// Check before the agent is excluded, too, so that a late answer does not even interrupt it.
 	if err := c.checkAgain(ctx, shown); err != nil {
 		return err
@@ -59,6 +62,19 @@ func askAndAct(ctx context.Context, c nodeChange) error {
 		}
 	}
 	return c.act(ctx)
+}
+
+// excludeCommands returns [record.ErrCommandRuns] if another command is changing this node.
+func (c nodeChange) excludeCommands() (unlock func() error, err error) {
+	store := record.Store{Dir: c.stateDir}
+	if !c.yields {
+		lock, err := store.LockCommands()
+		return lock.Close, err
+	}
+	if other := store.RunningCommand(); other != "" { // this needs neither root nor a writable disk
+		return nil, fmt.Errorf("%w (%s)", record.ErrCommandRuns, other)
+	}
+	return func() error { return nil }, nil
 }
 
 // checkAgain returns an error unless the change is still allowed, and has the facts that the operator has agreed to.

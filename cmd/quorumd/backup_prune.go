@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,12 +86,40 @@ func (a *app) prune(ctx context.Context, f pruneFlags) error {
 		a.ui.say("Nothing was deleted.")
 		return nil
 	}
-	if err := a.ui.confirm(ctx, f.yes); err != nil {
-		return err
+	asked := false
+	return a.askAndRequest(ctx, f.yes, nodeChange{
+		check: func(ctx context.Context) ([]string, error) {
+			if !asked {
+				return pruneFacts(plan, plan), nil
+			}
+			now, err := store.Plan(ctx, cluster, keep, time.Now())
+			return pruneFacts(plan, now), err
+		},
+		ask: func(ctx context.Context) error {
+			asked = true
+			return a.ui.confirm(ctx, f.yes)
+		},
+		act: func(ctx context.Context) error {
+			deleted, err := store.Prune(ctx, plan)
+			a.ui.say("Deleted %d of %d.", deleted, old)
+			return err
+		},
+	})
+}
+
+// pruneFacts returns what a newer plan says about the backups that the shown one deletes. It ignores all others,
+// because the agents keep making backups while the question waits.
+func pruneFacts(shown, now backup.Plan) (facts []string) {
+	state := map[string]string{}
+	for _, e := range now {
+		if state[e.Name] = "can be deleted"; len(e.Keep) > 0 {
+			state[e.Name] = fmt.Sprintf("must stay (%s)", e.Keep[0])
+		}
 	}
-	deleted, err := store.Prune(ctx, plan)
-	a.ui.say("Deleted %d of %d.", deleted, old)
-	return err
+	for _, e := range shown.ToDelete() {
+		facts = append(facts, e.Name+" "+cmp.Or(state[e.Name], "is gone"))
+	}
+	return facts
 }
 
 // clusterToPrune returns the cluster that --cluster names, or else the cluster of this node. It never

@@ -138,7 +138,7 @@ func (a *app) undelete(ctx context.Context, f undeleteFlags) error {
 	}
 	defer f.job.Client.Close()
 	f.job.User = etcdUser(cfg.Etcd)
-	running, _, err := f.job.Client.Revision(ctx)
+	running, revision, err := f.job.Client.Revision(ctx)
 	if err != nil {
 		return unwritten(fmt.Errorf("%w; the command needs a cluster that serves, and a user (now %q) that may read the keys below /quorumd/", err, f.job.User))
 	}
@@ -158,14 +158,33 @@ func (a *app) undelete(ctx context.Context, f undeleteFlags) error {
 		return cmp.Or(r.print(), source.unread)
 	}
 	a.ui.warnOf(source.unread)
-	if err := a.ui.confirm(ctx, f.yes); err != nil {
-		return err
-	}
-	done, err := plan.Write(ctx, a.ui.keyProgress(plan.Steps()))
-	if canRevert && (done.Changed() > 0 || done.Unsure) {
-		r.Revert = logPlace{config: a.configPath}.undelete(0, "--revert", string(plan.Run))
-	}
-	return cmp.Or(r.finish(done, err), source.unread)
+	return a.askAndRequest(ctx, f.yes, nodeChange{
+		// The keys are no facts, because each write itself checks that no client has changed its key.
+		check: func(ctx context.Context) ([]string, error) { return nil, checkSameData(ctx, f.job, running, revision) },
+		ask:   func(ctx context.Context) error { return a.ui.confirm(ctx, f.yes) },
+		act: func(ctx context.Context) error {
+			done, err := plan.Write(ctx, a.ui.keyProgress(plan.Steps()))
+			if canRevert && (done.Changed() > 0 || done.Unsure) {
+				r.Revert = logPlace{config: a.configPath}.undelete(0, "--revert", string(plan.Run))
+			}
+			return cmp.Or(r.finish(done, err), source.unread)
+		},
+	})
+}
+
+// checkSameData returns an error if etcd's data was replaced since a cluster had a revision.
+func checkSameData(ctx context.Context, job restore.Undelete, cluster model.ClusterID, revision int64) error {
+	return agentWait{}.until(ctx, func() error {
+		clusterNow, revisionNow, err := job.Client.Revision(ctx)
+		switch {
+		case err != nil:
+			return absent{fmt.Errorf("%w; repeat the command when the cluster serves", err)}
+		case clusterNow != cluster || revisionNow < revision:
+			return fmt.Errorf("etcd's data was replaced: the list is for cluster %s at revision %d, but cluster %s now serves revision %d; to get a new list, repeat the command",
+				cluster, revision, clusterNow, revisionNow)
+		}
+		return nil
+	})
 }
 
 // keySource is where the earlier states of the keys are from.

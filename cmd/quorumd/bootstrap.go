@@ -60,26 +60,44 @@ the platform static, run 'quorumd restore FILE'.`,
 // freshStart shows what the agent knows about the old cluster, asks for confirmation, and requests
 // a new cluster.
 func (a *app) freshStart(ctx context.Context, path string, discard, yes bool) error {
-	c := control.NewClient(path)
-	s, err := localStatus(ctx, path)
-	if err != nil && !errors.Is(err, peer.ErrStalled) {
-		return err
+	var s peer.Status
+	return a.askAndRequest(ctx, yes, nodeChange{
+		check: func(ctx context.Context) (_ []string, err error) {
+			if s, err = localStatus(ctx, path); err != nil && !errors.Is(err, peer.ErrStalled) {
+				return nil, err
+			}
+			return freshFacts(s), nil
+		},
+		ask: func(ctx context.Context) error {
+			if s.Static() {
+				a.explainFreshList(s, discard)
+			} else {
+				a.explainFresh(s)
+			}
+			return a.ui.confirm(ctx, yes)
+		},
+		act: func(ctx context.Context) error {
+			a.ui.say("Sending the request to the agent. This can take a minute.")
+			return a.submit(ctx, path, control.Request{Kind: string(model.FreshStart), Discard: discard})
+		},
+	})
+}
+
+// freshFacts returns what a new, empty cluster gives up. The agent itself checks the other nodes and their data.
+func freshFacts(s peer.Status) []string {
+	facts := []string{"the cluster has the name " + orUnknown(s.ClusterName)}
+	if s.Group != nil && s.Group.ClusterTag != "" {
+		facts = append(facts, "the cluster to give up is "+s.Group.ClusterTag)
 	}
-	if s.Static() {
-		a.explainFreshList(s, discard)
-	} else {
-		a.explainFresh(s)
+	if s.Cluster.Backup != "" {
+		facts = append(facts, "the newest backup is "+s.Cluster.Backup)
 	}
-	if err := a.ui.confirm(ctx, yes); err != nil {
-		return err
+	if s.Members != nil {
+		for _, m := range s.Members.List {
+			facts = append(facts, fmt.Sprintf("%s has the member %s", orUnknown(m.Instance), m.ID))
+		}
 	}
-	a.ui.say("Sending the request to the agent. This can take a minute.")
-	answer, err := c.Submit(ctx, control.Request{Kind: string(model.FreshStart), Discard: discard})
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintln(a.ui.out, clean(answer))
-	return err
+	return facts
 }
 
 // explainFresh shows the operator what the agent knows about the old cluster, before a new, empty

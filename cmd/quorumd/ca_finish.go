@@ -46,11 +46,32 @@ If the command is interrupted, run it again, on any member.`,
 }
 
 func (a *app) finishCA(ctx context.Context, agent *control.Client, revoke []string, yes bool) error {
-	ca, others, err := a.checkFinish(ctx, agent, revoke)
-	if err != nil {
-		return err
+	var ca control.CA
+	var others []string
+	return a.askAndRequest(ctx, yes, nodeChange{
+		check: func(ctx context.Context) (_ []string, err error) {
+			ca, others, err = a.checkFinish(ctx, agent, revoke)
+			return finishFacts(ca, others), err
+		},
+		ask: func(ctx context.Context) error { return a.confirmFinish(ctx, ca, others, yes) },
+		act: func(ctx context.Context) error { return a.completeFinish(ctx, agent, revoke, ca.Code != "") },
+	})
+}
+
+// finishFacts returns which CA stays, and what else the restarts apply.
+func finishFacts(ca control.CA, others []string) []string {
+	facts := []string{"the new CA has the id " + ca.ID}
+	if ca.AcceptsOld {
+		facts = append(facts, "this node accepts the old CA")
 	}
-	wasDone := ca.Code != ""
+	for _, line := range others {
+		facts = append(facts, "a change is pending on "+line)
+	}
+	return facts
+}
+
+// confirmFinish asks only if the command ends an access, or applies other changes.
+func (a *app) confirmFinish(ctx context.Context, ca control.CA, others []string, yes bool) error {
 	if ca.AcceptsOld {
 		a.ui.say("All members present certificates of %s. Check that the last 'quorumd ca replace' has printed this id.", describeCA(ca))
 		a.ui.say("Each application that still uses a certificate of the old CA will lose its access. That includes one that has its new file, but reads it only at its start, and has not restarted since.")
@@ -59,11 +80,15 @@ func (a *app) finishCA(ctx context.Context, agent *control.Client, revoke []stri
 		a.ui.say("The restart also applies this pending change on %s.", clean(line))
 	}
 	if ca.AcceptsOld || len(others) > 0 {
-		if err := a.ui.confirm(ctx, yes); err != nil {
-			return err
-		}
+		return a.ui.confirm(ctx, yes)
 	}
-	if ca, err = a.endOldCA(ctx, agent, revoke); err != nil {
+	return nil
+}
+
+// completeFinish ends the old CA, and prints the next step.
+func (a *app) completeFinish(ctx context.Context, agent *control.Client, revoke []string, wasDone bool) error {
+	ca, err := a.endOldCA(ctx, agent, revoke)
+	if err != nil {
 		return err
 	}
 	if wasDone {

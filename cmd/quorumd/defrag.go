@@ -46,15 +46,12 @@ To do this automatically, set defrag.free_percent in the configuration.`,
 	socketFlag(cmd, &socket)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		path := a.controlPath(socket)
-		if all {
-			return explainUnreachable(path, a.defragAll(cmd.Context(), control.NewClient(path)))
-		}
-		answer, err := control.NewClient(path).Submit(cmd.Context(), control.Request{Kind: string(model.RequestDefrag)})
-		if err != nil {
-			return explainUnreachable(path, err)
-		}
-		_, err = fmt.Fprintln(a.ui.out, clean(answer))
-		return err
+		return a.requestChange(cmd.Context(), func(ctx context.Context) error {
+			if all {
+				return explainUnreachable(path, a.defragAll(ctx, control.NewClient(path)))
+			}
+			return a.submit(ctx, path, control.Request{Kind: string(model.RequestDefrag)})
+		})
 	}
 	return cmd
 }

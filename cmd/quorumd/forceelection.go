@@ -48,23 +48,39 @@ help, because there are too few members, an alarm, or invalid certificates.`,
 		case asJSON && !yes && !dry:
 			return usageError{errors.New("--output json requires --yes or --dry-run")}
 		}
+		if !dry {
+			return a.askForElection(cmd.Context(), socket, yes, asJSON)
+		}
 		seen, err := a.readElection(cmd.Context(), socket)
 		switch {
 		case err != nil:
 			return err
-		case asJSON && dry:
+		case asJSON:
 			return a.ui.json(seen)
-		case !asJSON:
-			if err := a.explainElection(seen); err != nil || dry {
-				return err
-			}
 		}
-		if err := a.ui.confirm(cmd.Context(), yes); err != nil {
-			return err
-		}
-		return a.forceElection(cmd.Context(), a.controlPath(socket), seen, asJSON)
+		return a.explainElection(seen)
 	}
 	return cmd
+}
+
+// askForElection shows what the agents report, asks for confirmation, and requests a forced election.
+func (a *app) askForElection(ctx context.Context, socket string, yes, asJSON bool) error {
+	var seen electionReport
+	return a.askAndRequest(ctx, yes, nodeChange{
+		check: func(ctx context.Context) (_ []string, err error) {
+			seen, err = a.readElection(ctx, socket)
+			return seen.facts(), err
+		},
+		ask: func(ctx context.Context) error {
+			if !asJSON {
+				if err := a.explainElection(seen); err != nil {
+					return err
+				}
+			}
+			return a.ui.confirm(ctx, yes)
+		},
+		act: func(ctx context.Context) error { return a.forceElection(ctx, a.controlPath(socket), seen, asJSON) },
+	})
 }
 
 // readElection reads what the agents of all nodes report.
@@ -134,6 +150,28 @@ type electionNode struct {
 	Error string `json:"error,omitempty"`
 }
 
+func (n electionNode) knowsLeader() bool {
+	return !slices.Contains([]string{"", "none", "unknown"}, n.Leader)
+}
+
+// facts leaves out the ports and the steps of a plan, because they change from second to second during an outage.
+func (r electionReport) facts() (facts []string) {
+	for _, n := range r.Nodes {
+		switch {
+		case n.Error != "":
+			facts = append(facts, "the agent of "+n.Instance+" does not respond")
+		case n.knowsLeader():
+			facts = append(facts, fmt.Sprintf("member %s of %s knows a leader", n.Member, n.Instance))
+		default:
+			facts = append(facts, fmt.Sprintf("member %s of %s reports no leader", n.Member, n.Instance))
+		}
+		if n.Plan != "" {
+			facts = append(facts, n.Instance+" takes part in a forced election")
+		}
+	}
+	return facts
+}
+
 func electionOf(r report) electionReport {
 	out := electionReport{Version: 1, Reason: r.Self.Reason(string(model.ConcernElection))}
 	e, _ := explain.Find(out.Reason)
@@ -154,7 +192,7 @@ func electionOf(r report) electionReport {
 func predict(r electionReport) string {
 	const restart = "they restart etcd on one node after the other. They begin with the nodes whose etcd does not respond, and continue with the node that has the oldest data. " +
 		"If there is still no leader, they stop and start all members together. Each node saves a snapshot first, if it can"
-	hasLeader := slices.ContainsFunc(r.Nodes, func(n electionNode) bool { return !slices.Contains([]string{"", "none", "unknown"}, n.Leader) })
+	hasLeader := slices.ContainsFunc(r.Nodes, electionNode.knowsLeader)
 	switch reason := model.Reason(r.Reason); {
 	case r.Nodes[0].Plan != "":
 		return "the agents continue the restart that is in progress (" + r.Nodes[0].Plan + ")"

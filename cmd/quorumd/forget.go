@@ -91,40 +91,69 @@ The agent must be stopped. The command does not change etcd's data.`,
 	return cmd
 }
 
-// forget deletes a fact from the saved state. It holds the agent's lock of state_dir, so that no agent writes the fact again.
+var errNothingToForget = errors.New("nothing to forget")
+
+// forget deletes a fact from the saved state. It holds the agent's lock of state_dir while it does that, so that no
+// agent writes the fact again.
 func (a *app) forget(ctx context.Context, fact savedFact, yes bool) error {
 	cfg, _, err := a.load()
 	if err != nil {
 		return err
 	}
 	store := record.Store{Dir: cfg.StateDir}
-	lock, err := store.Lock()
-	if errors.Is(err, record.ErrLocked) {
-		return fmt.Errorf("the agent runs, so nothing was changed; run: %s", model.ForgetCommand(fact.name))
+	var lock *record.Lock
+	lockOutAgent := func(context.Context) (unlock func() error, err error) {
+		if lock, err = store.Lock(); errors.Is(err, record.ErrLocked) {
+			err = fmt.Errorf("the agent runs, so nothing was changed; run: %s", model.ForgetCommand(fact.name))
+		}
+		return lock.Close, err
 	}
-	if err != nil {
+	// Refuse before the question if the agent runs.
+	if _, err := lockOutAgent(ctx); err != nil {
 		return err
 	}
-	defer lock.Close() // ignore the error, because the end of the process releases the lock, too
-	rec, err := store.Load()
-	if err != nil {
+	if err := lock.Close(); err != nil {
 		return err
 	}
-	remove, err := fact.deletion(ctx, cfg, rec)
-	if err != nil {
-		return err
-	}
-	if remove == nil {
+	var remove func() error
+	err = askAndAct(ctx, nodeChange{
+		stateDir: cfg.StateDir,
+		check: func(ctx context.Context) ([]string, error) {
+			rec, err := store.Load()
+			if err != nil {
+				return nil, err
+			}
+			if remove, err = fact.deletion(ctx, cfg, rec); err == nil && remove == nil {
+				err = errNothingToForget
+			}
+			return recordFacts(rec), err
+		},
+		ask: func(ctx context.Context) error {
+			a.ui.say("%s", fact.risk)
+			return a.ui.confirm(ctx, yes)
+		},
+		excludeAgent: lockOutAgent,
+		act:          func(context.Context) error { return errors.Join(remove(), lock.Close()) },
+	})
+	switch {
+	case errors.Is(err, errNothingToForget):
 		a.ui.say("Nothing was changed, because the saved state in %s has no %s to forget.", store.Dir, fact.name)
 		return nil
+	case err == nil:
+		a.ui.say("The saved state no longer has the %s.", fact.name)
 	}
-	a.ui.say("%s", fact.risk)
-	if err := a.ui.confirm(ctx, yes); err != nil {
-		return err
+	return err
+}
+
+// recordFacts returns the member and the data for which the operator vouches.
+func recordFacts(r model.Record) []string {
+	facts := []string{
+		fmt.Sprintf("this node has member %s of cluster %s", r.Member, r.Cluster),
+		fmt.Sprintf("the saved volume is %s", orUnknown(r.Volume.ID)),
+		fmt.Sprintf("the saved mounts are %v", r.Volume.Mounts),
 	}
-	if err := remove(); err != nil {
-		return err
+	if w := r.WrongStart; w != nil {
+		facts = append(facts, fmt.Sprintf("the wrong etcd ran as member %s of cluster %s", w.Member, w.Cluster))
 	}
-	a.ui.say("The saved state no longer has the %s.", fact.name)
-	return nil
+	return facts
 }

@@ -266,12 +266,7 @@ Members of etcd always have one slot.`,
 		if err != nil || n < 1 {
 			return usageError{fmt.Errorf("invalid number of slots %q: must be 1 or more", args[0])}
 		}
-		answer, err := control.NewClient(path).Submit(cmd.Context(), control.Request{Kind: string(model.LockSlots), Slots: n})
-		if err != nil {
-			return explainUnreachable(path, err)
-		}
-		_, err = fmt.Fprintln(a.ui.out, clean(answer))
-		return err
+		return a.submit(cmd.Context(), path, control.Request{Kind: string(model.LockSlots), Slots: n})
 	}
 	return cmd
 }

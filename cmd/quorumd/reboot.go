@@ -1,8 +1,8 @@
 package main
 
 import (
+	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -44,13 +44,11 @@ agent, and any reboot of the machine completes it. Two requests cause one reboot
 		case why == "":
 			return errNoReason
 		}
-		path := a.controlPath(socket)
-		answer, err := control.NewClient(path).Submit(cmd.Context(), req)
-		if err != nil {
-			return explainUnreachable(path, err)
+		send := func(ctx context.Context) error { return a.submit(ctx, a.controlPath(socket), req) }
+		if cancel {
+			return send(cmd.Context())
 		}
-		_, err = fmt.Fprintln(a.ui.out, clean(answer))
-		return err
+		return a.requestChange(cmd.Context(), send)
 	}
 	return cmd
 }

@@ -143,8 +143,11 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 		}
 		return a.ui.snapshot("text", r.Snapshot)
 	}
-	a.ui.say("Sending the request to the agent. This can take a minute.")
-	r.Answer, err = control.NewClient(o.socket).Submit(ctx, request)
+	err = a.requestChange(ctx, func(ctx context.Context) (err error) {
+		a.ui.say("Sending the request to the agent. This can take a minute.")
+		r.Answer, err = control.NewClient(o.socket).Submit(ctx, request)
+		return err
+	})
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,9 @@ restarts.`,
 	socketFlag(cmd, &socket)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		path := a.controlPath(socket)
-		return explainUnreachable(path, a.ui.rejoin(cmd.Context(), control.NewClient(path)))
+		return a.requestChange(cmd.Context(), func(ctx context.Context) error {
+			return explainUnreachable(path, a.ui.rejoin(ctx, control.NewClient(path)))
+		})
 	}
 	return cmd
 }

@@ -42,7 +42,9 @@ terminate the instance in its group instead.`,
 	socketFlag(cmd, &socket)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		path := a.controlPath(socket)
-		return a.remove(cmd.Context(), path, args[0])
+		return a.requestChange(cmd.Context(), func(ctx context.Context) error {
+			return a.remove(ctx, path, args[0])
+		})
 	}
 	return cmd
 }

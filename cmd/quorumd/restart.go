@@ -42,7 +42,9 @@ see their progress, or to continue after you have corrected a failure.`,
 	socketFlag(cmd, &socket)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		path := a.controlPath(socket)
-		return explainUnreachable(path, a.restartMembers(cmd.Context(), control.NewClient(path), all))
+		return a.requestChange(cmd.Context(), func(ctx context.Context) error {
+			return explainUnreachable(path, a.restartMembers(ctx, control.NewClient(path), all))
+		})
 	}
 	return cmd
 }

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/test/kit/bubble"
+)
+
+// TestCommandsWait lets the agent or etcd go away when the agent has got a command's request.
+func TestCommandsWait(t *testing.T) {
+	t.Parallel()
+	type stage = func(*stagedAgent)
+	var (
+		restarts    = func(g *stagedAgent) { g.away = 5 }
+		ends        = func(g *stagedAgent) { g.away = math.MaxInt }
+		elects      = func(g *stagedAgent) { g.etcdAway = 5 }
+		etcdPauses  = func(g *stagedAgent) { g.etcdAway = 60 }
+		etcdEnds    = func(g *stagedAgent) { g.etcdAway = math.MaxInt }
+		noAnswer    = func(*stagedAgent) { loseAnswer() }
+		noLock      = func(g *stagedAgent) { g.lock = model.Lock{} }
+		noMembers   = func(g *stagedAgent) { g.status.Members = nil }
+		terminating = func(g *stagedAgent) { g.status.Record.Terminating = &peer.TerminationNotice{} }
+		restarted   = func(g *stagedAgent) {
+			g.lock.Restarts = []model.RestartRequest{{Instance: "a", State: model.RequestRestarted}}
+		}
+		rejoined = func(g *stagedAgent) {
+			g.status.Record.Member, g.status.Decision.Concerns = 2, []peer.Verdict{{Concern: string(model.ConcernJoin), Reason: string(model.Healthy)}}
+		}
+	)
+	for story, c := range map[string]struct {
+		command string
+		then    []stage
+		code    int
+		text    string
+	}{
+		"defrag continues":             {"defrag --all", []stage{restarts, etcdPauses}, exitOK, "a: done"},
+		"defrag loses its agent":       {"defrag --all", []stage{ends}, exitUnreachable, "not running"},
+		"restart continues":            {"restart --all", []stage{restarts, etcdPauses, restarted}, exitOK, "a: restarted"},
+		"restart loses its request":    {"restart --all", []stage{restarts, noLock}, exitFailed, "ended without a result"},
+		"rejoin continues":             {"rejoin", []stage{restarts, rejoined}, exitOK, "healthy voter again"},
+		"rejoin loses its request":     {"rejoin", []stage{restarts}, exitFailed, "has not removed the member"},
+		"a leaving node loses it":      {"rejoin", []stage{terminating}, exitFailed, "has not removed the member"},
+		"rejoin finds no members":      {"rejoin", []stage{noMembers}, exitFailed, "unknown whether the member is removed"},
+		"verify loses its request":     {"verify", []stage{restarts}, exitFailed, "restarted during the comparison"},
+		"ca finish continues":          {"ca finish --yes", []stage{restarts}, exitOK, "quorumd ca forget code"},
+		"acquire loses its answer":     {"lock acquire --reason work --wait 1m", []stage{restarts, noAnswer}, exitOK, "accepted"},
+		"release loses its answer":     {"lock release", []stage{restarts, noAnswer}, exitOK, "accepted"},
+		"remove loses its answer":      {"remove c", []stage{restarts, noAnswer}, exitOK, "accepted"},
+		"remove causes an election":    {"remove c", []stage{elects}, exitOK, "accepted"},
+		"remove cannot see its result": {"remove c", []stage{etcdEnds}, exitRefused, "unknown whether c still has a member"},
+	} {
+		t.Run(story, func(t *testing.T) {
+			g := newStagedAgent(t)
+			g.change(func(*stagedAgent) {
+				g.afterFirst = func(*stagedAgent) {
+					for _, f := range c.then {
+						f(g)
+					}
+				}
+			})
+			bubble.Test(t, func(t *testing.T) { g.expect(t, nil, c.command, c.code, c.text) })
+		})
+	}
+}
+
+func TestReleaseWaitsForEtcd(t *testing.T) {
+	t.Parallel()
+	g := newStagedAgent(t)
+	bubble.Test(t, func(t *testing.T) {
+		g.change(func(*stagedAgent) { g.etcdAway = math.MaxInt })
+		g.expect(t, nil, "lock release", exitFailed, "no member answers")
+		g.change(func(*stagedAgent) { g.etcdAway = 5 })
+		g.expect(t, nil, "lock release", exitOK, "accepted")
+	})
+	g.wantRequests(t, 1)
+}
+
+func TestNoWaitWithoutAgent(t *testing.T) {
+	t.Parallel()
+	none := &stagedAgent{dir: t.TempDir()}
+	bubble.Test(t, func(t *testing.T) {
+		for _, command := range []string{"defrag --all", "restart --all", "rejoin", "verify", "ca finish", "recover", "remove c", "lock release", "lock acquire --reason work --wait 1h"} {
+			began := time.Now()
+			if none.expect(t, nil, command, exitUnreachable, "not running"); time.Since(began) > 0 {
+				t.Errorf("quorumd %s has waited for %s", command, time.Since(began))
+			}
+		}
+	})
+}
+
+// TestReleaseAfterRestartOfEtcd has a real agent, whose only etcd starts after the command.
+func TestReleaseAfterRestartOfEtcd(t *testing.T) {
+	t.Parallel()
+	n := newKubeadmNode(t)
+	n.stop()
+	n.edit(`strategy: "off"`, `strategy: "off", allow_small_clusters: true`)
+	n.start()
+	n.await(exitOK, "holds the lock", "lock", "acquire", "--reason", "upgrade", "--wait", "1m")
+	n.etcd.Stop()
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		(&stagedAgent{dir: n.dir}).expect(t, nil, "lock release", exitOK, "is released")
+	}()
+	defer func() { <-ended }()
+	n.await(exitOK, "cannot read the locks.*connection refused", "lock", "status")
+	n.cluster.StartAll()
+}
