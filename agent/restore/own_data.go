@@ -73,7 +73,9 @@ func (t Target) servedDir(disk model.Data) string {
 		return t.Dirs.Data
 	}
 	for _, dir := range slices.Backward(datadir.Archives(t.Dirs.Data)) {
-		if db, _ := peekAt(dir); slices.ContainsFunc(db.Members, isOld) {
+		archived, _ := datadir.Inspect(datadir.Dirs{Data: dir}) // finds nothing if the log has its own directory
+		ofOldCluster := archived.Cluster != 0 && archived.Cluster == t.Saved.OldCluster
+		if db, _ := peekAt(dir); ofOldCluster || slices.ContainsFunc(db.Members, isOld) {
 			return dir
 		}
 	}

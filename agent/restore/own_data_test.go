@@ -57,12 +57,16 @@ func TestUnfinishedRestoreKnowsOldData(t *testing.T) {
 	archive := filepath.Join(m.Dir+".archive", "1-restore")
 	must(t, errors.Join(os.Mkdir(filepath.Dir(archive), 0o700), os.Rename(m.Dir, archive)))
 	must(t, record.Store{Dir: r.cfg.StateDir}.Save(model.Record{Instance: "i-a", Cluster: 9, Member: 0xb}))
-	for phase, knows := range map[record.Phase]bool{record.PhaseReplacing: true, record.PhaseDone: false} {
-		r.saved = record.Restore{Phase: phase, Cluster: 9, OldCluster: old.Cluster, OldMembers: []model.MemberID{old.Member}}
+	for _, r.saved = range []record.Restore{
+		{Phase: record.PhaseReplacing, OldCluster: old.Cluster},                  // next to kubeadm
+		{Phase: record.PhaseReplacing, OldMembers: []model.MemberID{old.Member}}, // without the agent
+		{Phase: record.PhaseDone, OldCluster: old.Cluster, OldMembers: []model.MemberID{old.Member}},
+	} {
+		knows := r.saved.Phase != record.PhaseDone
 		for _, cluster := range []model.ClusterID{0, old.Cluster} { // a file, and a backup
 			v, err := Judge(t.Context(), &Data{Path: filepath.Join(archive, "member/snap/db"), Cluster: cluster}, r.target(), Options{})
 			if hasCompared := len(v.Notes) == 0; (err == nil) != knows || hasCompared != knows {
-				t.Errorf("phase %s, cluster %s: got %+v and the error %v; want that the node knows its old data: %t", phase, cluster, v, err, knows)
+				t.Errorf("after %+v, cluster %s: got %+v and the error %v; want that the node knows its old data: %t", r.saved, cluster, v, err, knows)
 			}
 		}
 	}
