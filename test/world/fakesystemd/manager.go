@@ -166,8 +166,10 @@ func (m *methodCall) runManager() ([]any, *dbus.Error) {
 		return m.queue(name, jobStop)
 	case "RestartUnit":
 		return m.queue(name, jobRestart)
-	case "EnableUnitFiles": // changes nothing, because a Host never boots
-		return []any{true, []struct{ Type, File, Destination string }{}}, nil
+	case "EnableUnitFiles":
+		return []any{true, []fileChange{}}, m.changeUnitFiles(h.enable)
+	case "DisableUnitFiles":
+		return []any{[]fileChange{}}, m.changeUnitFiles(h.disable)
 	case "GetUnit":
 		if h.units[name] == nil {
 			return nil, noSuchUnit(name)

@@ -37,6 +37,8 @@
 // terminates the instance, the host is shut down, and its disks are deleted. PowerOff, Host.Cycle
 // and Lose simulate failures of a machine. PassVolume gives the data of a lost machine to a new one.
 //
+// LaunchStatic starts hosts of the platform static instead, which belong to no group.
+//
 // # Cleanup
 //
 // Every process of a fleet is a child of the test process. If the test process is killed, its

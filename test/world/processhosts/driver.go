@@ -19,12 +19,16 @@ import (
 type driver struct{ f *Fleet }
 
 func (d driver) Start(_ context.Context, inst fakeaws.Instance) error {
-	h := d.f.newHost(inst)
+	return d.f.newHost(inst).firstBoot()
+}
+
+// firstBoot creates the files of a new host, and boots it.
+func (h *Host) firstBoot() error {
 	if err := h.provision(); err != nil {
 		return err
 	}
-	if provision := d.f.cfg.Provision; provision != nil {
-		if err := provision(h, inst.Group); err != nil {
+	if provision := h.fleet.cfg.Provision; provision != nil {
+		if err := provision(h, h.group); err != nil {
 			return err
 		}
 	}

@@ -46,6 +46,7 @@ type Host struct {
 	ports    portSet
 	volume   string // where the inherited data directory was before the launch, or ""
 	parsed   parsedLines
+	platform string // the lines of the configuration that select the platform; "" for AWS
 
 	// power is locked while the machine boots or is switched off. A power-off waits for the
 	// functions that Fleet.Follow has registered, and these functions can call Machine. So Machine
@@ -157,6 +158,7 @@ func (h *Host) config(security string) string {
 	p := h.ports
 	dirs := h.systemdDirs()
 	var b strings.Builder
+	b.WriteString(h.platform)
 	fmt.Fprintf(&b, "log: {level: debug, format: json}\n")
 	fmt.Fprintf(&b, "state_dir: %s\n", h.StateDir())
 	fmt.Fprintf(&b, "etcd:\n  data_dir: %s\n  client_port: %d\n  peer_port: %d\n  metrics_port: %d\n",
@@ -260,7 +262,10 @@ func (h *Host) boot() (err error) {
 	on, powerCut := context.WithCancel(context.Background()) // ends when the power is cut
 	h.stopWaiting = powerCut
 	h.fleet.serving.Go(func() { h.rebootOnRequest(on, m) })
-	for _, unit := range []string{EtcdUnit, AgentUnit} { // both units are enabled
+	for _, unit := range []string{EtcdUnit, AgentUnit} {
+		if !m.Enabled(unit) {
+			continue
+		}
 		if err := m.StartUnit(unit); err != nil {
 			return err
 		}
@@ -350,6 +355,12 @@ func (h *Host) shutDown(ctx context.Context) {
 		both.Wait()
 	}
 	h.powerOff()
+}
+
+// Reboot shuts the machine down, and boots it again.
+func (h *Host) Reboot(ctx context.Context) error {
+	h.shutDown(ctx)
+	return h.boot()
 }
 
 // powerOff cuts the power. It does nothing if the machine is already off.
