@@ -8,6 +8,7 @@
 //	test/e2e/unitreader         a program for these hosts that shows what etcd gets from a unit
 //	test/e2e/staticpods         a program for these hosts that stands in for the kubelet
 //	test/e2e/updateengine       a program for these hosts that imitates Flatcar's update_engine
+//	test/restores               quorumd restore, with an operator who interrupts, repeats and answers late
 //	test/advicecoverage         test/e2e runs each command that quorumd status can advise
 //	test/gateway                what etcd's HTTP gateway serves without a login, with real agents
 //	test/releases               what a release has offered or stored keeps working
@@ -42,6 +43,7 @@
 //	test/kit/fleetcheck         the scenarios and checks for a whole group, on both kinds of hosts
 //	test/kit/result             the kinds of failures, which the runner treats differently
 //	test/kit/seeds              fixes the random choices of a test
+//	test/kit/linebyline         stops a command at each line that it prints
 //	test/kit/bubble             a fake clock that also works under the race detector
 //	test/kit/freecpu            delays the start of a fleet until the processors are free
 //	test/kit/checkout           finds the checkout, and builds its programs
