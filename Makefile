@@ -212,6 +212,12 @@ kubeadm-check: etcd
 faults: build etcds
 	$(TEST) $(TAGS),faults -vet=off -count=1 -timeout 90m -v $(only) $(or $(PACKAGES),./test/faults) -report $(abspath $(REPORT)) $(FLAGS)
 
+# Interrupts, repeats and mixes the steps of quorumd restore, with RESTORES seeds. It needs no root.
+.PHONY: restores
+RESTORES ?= 10
+restores: etcd
+	$(TEST) $(TAGS),faults -vet=off -count=1 -parallel 64 -timeout 90m -v $(only) ./test/restores -seeds $(RESTORES) $(FLAGS)
+
 # Cuts the power of nodes in QEMU. The first run installs QEMU from Debian, which needs root.
 .PHONY: power
 power: etcd
