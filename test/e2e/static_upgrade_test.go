@@ -13,7 +13,7 @@ import (
 // TestStaticUpgrade lets quorumd init --nodes of a release make a cluster, and upgrades it as docs/upgrade.md
 // says. An application with a certificate of that release writes all the time.
 func TestStaticUpgrade(t *testing.T) {
-	for _, release := range []string{"ad2f8617"} {
+	for _, release := range []string{"ad2f8617", "00f02bed"} {
 		t.Run(release, func(t *testing.T) { upgradeMachines(t, release) })
 	}
 }

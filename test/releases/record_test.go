@@ -67,6 +67,11 @@ func recordRelease(t *testing.T) {
 		t.Run("late log", func(t *testing.T) { r.addLateLog(t, b) })
 		t.Run("changes", func(t *testing.T) { keys = changeKeys(t, b) })
 	}
+	if b.hasFile("agent/record/ports.go") { // the first release with this file also has the other formats
+		r.addByTest(t, b, "starts", "agent/record", saveStarts)
+		r.addByTest(t, b, "restore", "agent/etcd/rebuild", saveJob)
+		r.addByTest(t, b, "restore", "cmd/quorumd/internal/controlplane", savePlan)
+	}
 	if b.hasKey(t, "certificates.ca") {
 		t.Run("certificates", func(t *testing.T) {
 			c := launch(t, b, 1, processhosts.Config{Security: processhosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: time.Hour}})

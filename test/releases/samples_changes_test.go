@@ -85,32 +85,59 @@ func main() {
 }
 `
 
-// changeKeys returns the keys of keysProgram. Its etcd has no agents, because these would end the requests.
+// cancelProgram writes the requests of quorumd defrag --all after quorumd cancel.
+const cancelProgram = `package main
+
+import ("context"; "github.com/quorumd/quorumd/agent/etcd"; "github.com/quorumd/quorumd/agent/model")
+
+func main() {
+	c, err := etcd.New(etcd.Config{Cluster: %q, Self: model.Self{Instance: %q}})
+	if err == nil {
+		c.SetEndpoints([]string{%q})
+		_, err = c.RequestDefrags(context.Background())
+	}
+	if err == nil {
+		_, err = c.WithdrawDefrags(context.Background())
+	}
+	if err != nil {
+		panic(err)
+	}
+}
+`
+
+// changeKeys returns the keys of these programs. Its etcd has no agents, because these would end the requests.
 func changeKeys(t *testing.T, b build) []storedKey {
 	names := []string{"i-0000000a", "i-0000000b", "i-0000000c", "i-0000000d"}
 	urls := etcdproc.Start(t, names, etcdproc.Options{}).ClientURLs()
 	b.runProgram(t, fmt.Sprintf(keysProgram, processhosts.Group, names[0], urls[0]))
+	if b.hasFile("agent/etcd/withdraw.go") {
+		b.runProgram(t, fmt.Sprintf(cancelProgram, processhosts.Group, names[0], urls[0]))
+	}
 	client := must(processhosts.Client(urls...))(t)
 	defer client.Close()
 	return must(readKeys(t.Context(), client, ""))(t)
 }
 
-// codeProgram prints the code for quorumd ca forget, which otherwise only a running cluster shows. Replace changes
-// nothing while a replacement is under way.
+// codeProgram prints the code for quorumd ca forget, which otherwise only a running cluster shows. It changes nothing.
+// ForgetOld refuses an empty code, and returns the CA. In ad2f8617, a repeated Replace returns it instead.
 const codeProgram = `package main
 
 import ("context"; "fmt"; "time"; "github.com/quorumd/quorumd/agent/issuer")
 
 func main() {
-	edit, err := issuer.Replace(context.Background(), issuer.File(%q), time.Now())
-	if err != nil {
+	file := issuer.File(%q)
+	edit, err := issuer.ForgetOld(context.Background(), file, "")
+	if edit.CA == nil {
+		edit, err = issuer.Replace(context.Background(), file, time.Now())
+	}
+	if edit.CA == nil {
 		panic(err)
 	}
 	fmt.Print(edit.Code())
 }
 `
 
-// addReplacedCAs replaces the CA in a directory of quorumd init --nodes twice, and adds the file at each stage.
+// addReplacedCAs replaces the CA in a directory of quorumd init --nodes several times, and adds the file at each stage.
 func (r recording) addReplacedCAs(t *testing.T, b build, dir string) {
 	file := filepath.Join(dir, "ca.pem")
 	stage := func(name string, args ...string) {
@@ -120,6 +147,9 @@ func (r recording) addReplacedCAs(t *testing.T, b build, dir string) {
 	stage("replaced-ca.pem", "ca", "replace")
 	stage("forgotten-ca.pem", "ca", "forget", b.runProgram(t, fmt.Sprintf(codeProgram, file)))
 	stage("twice-replaced-ca.pem", "ca", "replace")
+	if b.hasFile("agent/issuer/watch.go") { // earlier releases keep only one replaced CA
+		stage("unfinished-ca.pem", "ca", "replace")
+	}
 }
 
 // addLateLog adds a store whose log has a deletion that no agent has seen in time.

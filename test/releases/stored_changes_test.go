@@ -51,9 +51,9 @@ func showsRestart(t *testing.T, l model.Lock, instance, value string) bool {
 }
 
 // opensReplacedCA returns the check for a CA that has replaced the one of init-machines. A client with only that
-// first CA must accept the new certificates. replaced names the sample whose CA the file must still know as the old
-// one, and is empty after quorumd ca forget.
-func opensReplacedCA(replaced string) func(*testing.T, string) {
+// first CA must accept the new certificates. replaced names the samples whose CAs the file must still know as old
+// ones, and is empty after quorumd ca forget.
+func opensReplacedCA(replaced ...string) func(*testing.T, string) {
 	return func(t *testing.T, file string) {
 		sample := func(name string) *x509.Certificate {
 			name = filepath.Join(filepath.Dir(file), name)
@@ -67,11 +67,11 @@ func opensReplacedCA(replaced string) func(*testing.T, string) {
 		}
 		must(issued.Leaf.Verify(first))(t)
 		var old []*x509.Certificate
-		if replaced != "" {
-			old = append(old, sample(replaced))
+		for _, name := range replaced {
+			old = append(old, sample(name))
 		}
 		if !change.IsReplacement || !slices.EqualFunc(change.Old, old, (*x509.Certificate).Equal) {
-			t.Errorf("got IsReplacement %t and %d old CAs, want true and the CA of %q", change.IsReplacement, len(change.Old), replaced)
+			t.Errorf("got IsReplacement %t and %d old CAs, want true and the CAs of %q", change.IsReplacement, len(change.Old), replaced)
 		}
 	}
 }

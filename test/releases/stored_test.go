@@ -52,8 +52,12 @@ var readers = map[string]func(t *testing.T, path string){
 	"kubeadm":               opensKubeadm,
 	"late-log.zip":          opensLateLog,
 	"replaced-ca.pem":       opensReplacedCA("init-machines/ca.pem"),
-	"forgotten-ca.pem":      opensReplacedCA(""),
+	"forgotten-ca.pem":      opensReplacedCA(),
 	"twice-replaced-ca.pem": opensReplacedCA("forgotten-ca.pem"),
+
+	"starts":            opensStarts,
+	"restore":           opensRestore,
+	"unfinished-ca.pem": opensReplacedCA("twice-replaced-ca.pem", "forgotten-ca.pem"),
 }
 
 // TestStored checks that this checkout opens everything that a release has stored, and loses nothing.
@@ -169,7 +173,7 @@ func shows(t *testing.T, k storedKey, locks []model.Lock, members model.MemberLi
 
 func lockShows(t *testing.T, l model.Lock, name []string, k storedKey) bool {
 	if name[0] == "defrag" {
-		return slices.ContainsFunc(l.Defrags, func(d model.DefragRequest) bool { return string(d.Instance) == name[1] })
+		return slices.Contains(l.Defrags, model.DefragRequest{Instance: model.InstanceID(name[1]), Err: k.Value})
 	}
 	if name[0] == "restart" {
 		return showsRestart(t, l, name[1], k.Value)
@@ -257,7 +261,8 @@ func issueWith(t *testing.T, file string) (issuer.Change, tls.Certificate) {
 // opensTag checks that the group's tag names the cluster of the saved state. TestUpgrade lets real
 // agents read such a tag.
 func opensTag(t *testing.T, file string) {
-	id := must(model.ParseID[model.ClusterID](string(must(os.ReadFile(file))(t))))(t)
+	word, _, _ := strings.Cut(string(must(os.ReadFile(file))(t)), " ") // instances can follow, see [model.Group.TagValue]
+	id := must(model.ParseID[model.ClusterID](word))(t)
 	if r := must(record.Store{Dir: filepath.Join(filepath.Dir(file), "waiting")}.Load())(t); r.Cluster != id {
 		t.Errorf("the tag names the cluster %s, and the record names %s", id, r.Cluster)
 	}
