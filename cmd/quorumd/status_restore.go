@@ -31,11 +31,15 @@ func (a *app) restoreLines(ctx context.Context, f statusFlags) (c peer.Cluster, 
 	return c, false
 }
 
-// withRestore lets an unfinished restore give the cause and the step of a running agent's lines. The state stays.
+// withRestore lets an unfinished restore give the cause and the step of a running agent's lines. The state stays,
+// unless it is OK, because the kubelet can have started an empty cluster with the old id.
 func (a *app) withRestore(ctx context.Context, f statusFlags, c peer.Cluster) peer.Cluster {
 	if r, isUnfinished := a.restoreLines(ctx, f); isUnfinished {
 		c.Text, c.Do, c.Command, c.Advice, c.Diagnosis = r.Text, r.Do, r.Command, r.Advice, r.Diagnosis
 		c.Situation, c.Runbook, c.Local = r.Situation, r.Runbook, r.Local
+		if statusError(c) == nil {
+			c.State, c.Since = r.State, r.Since
+		}
 	}
 	return c
 }
