@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/durable"
@@ -51,6 +52,11 @@ func CheckUnused(dir string) error {
 
 // Prepare writes a plan and its data to a directory. It changes nothing else, so etcd can be running.
 func (n Node) Prepare(ctx context.Context, c Choice, dir string, now time.Time) (Plan, error) {
+	lock, err := lockDir(dir)
+	if err != nil {
+		return Plan{}, fmt.Errorf("nothing was prepared: %w", err)
+	}
+	defer lock.Close() // ignore the error, because the directory was only opened for the lock
 	if err := CheckUnused(dir); err != nil {
 		return Plan{}, err
 	}
@@ -82,11 +88,24 @@ func (n Node) Prepare(ctx context.Context, c Choice, dir string, now time.Time) 
 	return LoadPlan(dir, now)
 }
 
+// lockDir creates and locks the directory of a plan. Otherwise two commands would both find it unused, and both succeed.
+func lockDir(dir string) (*os.File, error) {
+	if err := durable.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	// Ignore other errors, because a shared file system without this lock must not prevent a restore.
+	if errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+		return nil, errors.Join(fmt.Errorf("another command is preparing a restore in %s: wait for its result", dir), f.Close())
+	}
+	return f, nil
+}
+
 // saveData copies the data to the plan's directory, and returns its checksum.
 func (n Node) saveData(from string, p Plan) (string, error) {
-	if err := durable.MkdirAll(p.dir, 0o700); err != nil {
-		return "", err
-	}
 	out, err := os.CreateTemp(p.dir, "."+dataFile)
 	if err != nil {
 		return "", err
