@@ -47,6 +47,8 @@ type dataSeen struct {
 	repaired model.InstanceID
 	// repairs has the last repair of a wrong member on each disk.
 	repairs map[diskOf]repair
+	// leftAlone is the voter that an operator has made the only one, with the last removal of a voter.
+	leftAlone model.MemberID
 }
 
 // Compared reports that an agent has received the result of a comparison of this many voters. Copies has
@@ -120,13 +122,24 @@ func (c *Checker) addedNextToDifference(at time.Duration, e Applied) {
 	if s == nil || s.hadOtherLeader(c.fresh(at, e)) {
 		return
 	}
-	// A dispute says nothing against the leader if a majority has outvoted the other side, or no other copy is left.
+	// A dispute says nothing against the leader if a majority has outvoted the other side, or if an operator has
+	// given up the other copy.
+	isChosen := len(s.voters()) == 1 && c.data.leftAlone == s.Leader
 	speaksAgainstLeader := func(d Difference) bool {
-		isOpen := (d.Reopened || !c.data.differed[d.Other]) && len(s.voters()) > 1
+		isOpen := (d.Reopened || !c.data.differed[d.Other]) && !isChosen
 		return d.Member == s.Leader && (d.Other == 0 || isOpen)
 	}
 	if slices.ContainsFunc(e.Known, speaksAgainstLeader) {
 		c.fail(at, WrongCopyUnused, "%s adds its learner, although it knows that the data of the leader %s differs", e.Instance, s.Leader)
+	}
+}
+
+// noteChoice notes whether an operator has chosen the last copy, by the removal of the voter m.
+func (c *Checker) noteChoice(e Applied, s *clusterSeen, m MemberIs) {
+	byOperator := e.RemovalRequested || e.RejoinRequested && m.Instance == e.Instance
+	rest := slices.DeleteFunc(s.voters(), func(o MemberIs) bool { return o.ID == m.ID })
+	if c.data.leftAlone = 0; byOperator && len(rest) == 1 {
+		c.data.leftAlone = rest[0].ID
 	}
 }
 

@@ -13,6 +13,7 @@ func (c *Checker) removed(at time.Duration, e Applied, a model.RemoveMember) {
 	if !ok || m.Learner {
 		return // the member was already removed, or is a learner
 	}
+	c.noteChoice(e, s, m)
 	if e.RemovalRequested {
 		c.removedForOperator(at, e, s, m)
 		return

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -49,6 +50,21 @@ func TestSteadyStateAllowsNothing(t *testing.T) {
 	for kind, want := range map[model.RequestKind]bool{model.SteadyState: false, model.PreReboot: true} {
 		if got := NewChecker(model.DefaultConfig()).allowsDisruption(Applied{Action: keep, Answers: kind}); got != want {
 			t.Errorf("the answer to %s allows a disruption: got %t, want %t", kind, got, want)
+		}
+	}
+}
+
+// TestOnlyOperatorSettlesDispute checks that a disputed leader is no right copy only because it is the last voter.
+func TestOnlyOperatorSettlesDispute(t *testing.T) {
+	for _, byOperator := range []bool{true, false} {
+		c := NewChecker(model.DefaultConfig())
+		voters := []MemberIs{{ID: 1, Instance: "i01", Up: true}, {ID: 2, Instance: "i02", Up: true}}
+		c.Observe(time.Second, ClusterIs{ID: 9, Leader: 1, Members: voters})
+		c.Observe(time.Hour, Applied{Instance: "i02", Action: model.RemoveMember{Member: 2}, Via: 9, RejoinRequested: byOperator, Began: time.Hour})
+		c.Observe(time.Hour, ClusterIs{ID: 9, Leader: 1, Members: voters[:1]})
+		c.Observe(2*time.Hour, Applied{Instance: "i03", Action: model.AddLearner{}, Via: 9, Known: evidence{{Member: 1, Other: 2, Reopened: true}}, Began: 2 * time.Hour})
+		if caught := slices.ContainsFunc(c.Violations(), func(v Violation) bool { return v.Invariant == WrongCopyUnused }); caught == byOperator {
+			t.Errorf("an operator has removed the other voter: %t; %s is violated: %t", byOperator, WrongCopyUnused, caught)
 		}
 	}
 }
