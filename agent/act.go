@@ -221,7 +221,7 @@ func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, e
 	case model.FallBack:
 		return act.Cause, a.deps.Changes.FallBack(ctx, act)
 	case model.EndRestartRequest:
-		return cmp.Or(act.Result.Err, string(act.Result.State)), a.deps.Changes.EndRequest(ctx, act.Result)
+		return cmp.Or(act.Result.Err, string(act.Result.State)), a.endRestartRequest(ctx, act.Result)
 	case model.RelieveLeader:
 		return "", a.relieveLeader(ctx, act)
 	case model.EndDefragRequest:

@@ -97,6 +97,7 @@ func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) (*etcdunit
 	if n.cfg.Etcd.HasOwner() {
 		process := &etcdunit.Process{Unit: unit, View: n.view(self)}
 		all.States, all.Unit, all.Version = process, process, process
+		all.EndRestartRequest = p.client.EndRestartRequest
 		return unit, nil
 	}
 	return unit, n.addUnitDeps(all, self, p)
