@@ -152,3 +152,24 @@ func TestLowQuotaIsRefused(t *testing.T) {
 		}
 	}
 }
+
+// TestSlotOfChangeEnds checks when a node stores a failure before it gives up its slot.
+func TestSlotOfChangeEnds(t *testing.T) {
+	since := t0.Add(-time.Second)
+	for name, c := range map[string]struct {
+		view   model.View
+		change model.Change
+		want   model.Action
+	}{
+		"the node leaves during its trial": {terminatingNode(), model.Change{RestartedFor: since}, model.EndRestartRequest{}},
+		"etcd has not restarted":           {steady(), model.Change{Pending: []string{"a new program"}, Unusable: "no program"}, model.ReleaseLock{}},
+	} {
+		v := c.view
+		v.Lock.Value.Holders = []model.Holder{{Instance: "i-1", Boot: "b", Reason: model.LockForChange, Phase: model.InProgress, Since: since, Revision: 7}}
+		v.Lock.Value.Restarts = []model.RestartRequest{{Instance: "i-1", State: model.RequestOpen, Revision: 5}}
+		v.Change = model.Observed(c.change, v.Now)
+		if _, d := Next(withoutComparisons(), model.State{}, v); d.Action == nil || d.Action.Kind() != c.want.Kind() {
+			t.Errorf("%s: got the action %+v, want %s", name, d.Action, c.want.Kind())
+		}
+	}
+}

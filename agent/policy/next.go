@@ -57,6 +57,9 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 			if undo, first := reboot.UndoBeforeRelease(p, ver); first {
 				ver, retry = passGate(p, undo)
 			}
+			if fail, first := restart.FailBeforeRelease(p, c.name, ver); first {
+				ver, retry = passGate(p, fail)
+			}
 		}
 		d.Recheck = model.FirstOf(d.Recheck, retry)
 		for _, task := range ver.Tasks {

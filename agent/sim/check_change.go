@@ -10,7 +10,7 @@ import (
 // The invariants of changes.
 const (
 	// ChangeStops requires that one command of an operator restarts a second member only after the first one
-	// has served with the change, or has left the cluster.
+	// has served with the change.
 	ChangeStops Invariant = "ChangeStops"
 	// NextStartWorks requires that no agent restarts etcd, reboots, or grants the lock if the next start of etcd
 	// skips a version, or cannot read the log.
@@ -25,7 +25,7 @@ const (
 func (m *machine) checkChangeStops() {
 	for _, o := range m.w.machines {
 		restartedBefore := o != m && o.change.request == m.w.changes.request
-		if restartedBefore && o.isListed() && o.change.served != m.change.next {
+		if restartedBefore && o.change.served != m.change.next {
 			m.w.check.fail(m.w.now, ChangeStops, "%s restarts with the change %q, with which %s has never served", m.id, m.change.next.name, o.id)
 		}
 	}
@@ -117,6 +117,7 @@ func (c *Checker) changed(at time.Duration, e Applied) {
 func changeVariants() []Variant {
 	return []Variant{
 		{Name: "change continues after a failure", Invariant: ChangeStops, View: hideFailedRequests},
+		{Name: "change continues without a result", Invariant: ChangeStops, View: hideOtherRequests},
 		{Name: "restart into any version", Invariant: NextStartWorks, View: hideNextVersion},
 		{Name: "reboot into any version", Invariant: NextStartWorks, View: hideNextVersion},
 		{Name: "restart on entries of 3.5", Invariant: NextStartWorks, View: func(_ model.Config, v *model.View) { v.Change.Value.OldEntries = false }},
@@ -129,6 +130,13 @@ func changeVariants() []Variant {
 
 func hideFailedRequests(_ model.Config, v *model.View) {
 	v.Lock.Value.Restarts = slices.DeleteFunc(slices.Clone(v.Lock.Value.Restarts), func(r model.RestartRequest) bool { return r.State == model.RequestFailed })
+}
+
+// hideOtherRequests hides the open requests of the other nodes, so no agent ends that of a lost node.
+func hideOtherRequests(_ model.Config, v *model.View) {
+	v.Lock.Value.Restarts = slices.DeleteFunc(slices.Clone(v.Lock.Value.Restarts), func(r model.RestartRequest) bool {
+		return r.State == model.RequestOpen && r.Instance != v.Self.Instance
+	})
 }
 
 func hideNextVersion(_ model.Config, v *model.View) { v.Change.Value.Version = model.Version{} }

@@ -24,6 +24,7 @@ var caughtIn = map[string]scene{
 	"blocked nodes stay in the queue":                        waitingNodeIsBlocked,
 	"bootstrap without agreement":                            groupIsResizedWhileForming,
 	"change continues after a failure":                       settingIsRefused,
+	"change continues without a result":                      firstMemberIsLost,
 	"restart into any version":                               versionIsSkipped,
 	"reboot into any version":                                rebootWouldSkip,
 	"restart on entries of 3.5":                              twoUpgrades,

@@ -239,7 +239,11 @@ func (l *leaver) releaseThenComplete(reason model.Reason) model.Verdict {
 	if h, ok := l.OwnLock(); ok {
 		// If the instance ends soon, do not retry for long, because the hook could expire. The
 		// coordinator removes the stale lock later.
-		if l.deadlinePassed && l.View.Outcomes[h.Release().Key()].Failures >= know.FailureLimit {
+		failures := l.View.Outcomes[h.Release().Key()].Failures
+		if h.Reason == model.LockForChange { // the result of the restart is stored first
+			failures += l.View.Outcomes[model.EndRestartRequest{}.Key()].Failures
+		}
+		if l.deadlinePassed && failures >= know.FailureLimit {
 			return l.completeHook(model.DeadlineExceeded)
 		}
 		// The same holds for the undo of a reboot. If it has failed, the end of the machine replaces it.

@@ -19,7 +19,7 @@ const servesWithin = 5 * time.Minute
 // that slot has the same effect.
 func restartedUnder(p *know.Pass) (model.Holder, bool) {
 	h, held := p.OwnLock()
-	if !held || h.Reason != model.LockForChange || h.Phase != model.InProgress {
+	if !held || !isOnTrial(h) {
 		return h, false
 	}
 	return h, !outcome(p, h).Ended.IsZero() || startedAgain(p, h)

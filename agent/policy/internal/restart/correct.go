@@ -79,8 +79,8 @@ const changedAgain = "etcd has not served after its restart, and its unit has ch
 // slotRequest returns the request for which this node has restarted etcd, if it is still open.
 func slotRequest(p *know.Pass) (model.RestartRequest, bool) {
 	h, restarted := restartedUnder(p)
-	r, open := openRequest(p)
-	return r, restarted && open && r.Revision < h.Revision // a later request needs a restart of its own
+	r, open := requestUnder(p, h)
+	return r, restarted && open
 }
 
 func canStoreResult(p *know.Pass) bool {

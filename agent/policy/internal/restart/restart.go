@@ -83,7 +83,11 @@ func purpose(p *know.Pass) string {
 
 // openRequest returns the request for this node's member, if it is open.
 func openRequest(p *know.Pass) (model.RestartRequest, bool) {
-	r, _ := know.First(p.View.Lock.Value.Restarts, func(r model.RestartRequest) bool { return r.Instance == p.View.Self.Instance })
+	return openRequestOf(p, p.View.Self.Instance)
+}
+
+func openRequestOf(p *know.Pass, id model.InstanceID) (model.RestartRequest, bool) {
+	r, _ := know.First(p.View.Lock.Value.Restarts, func(r model.RestartRequest) bool { return r.Instance == id })
 	return r, r.State == model.RequestOpen
 }
 

@@ -1,0 +1,58 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// duringTrial returns a scene in which something happens to the first member, 20 s after its restart with a flaw.
+func duringTrial(f flaw, happens func(*world, *machine)) scene {
+	return changeScene(func(w *world, all []*machine) {
+		w.install(setting(f), all...)
+		w.wait(15 * time.Second)
+		c := w.current()
+		c.requestRestarts()
+		var first *machine
+		w.until(5*time.Minute, func() bool {
+			for _, m := range all {
+				if m.change.running.flaw == f {
+					first = m
+				}
+			}
+			return first != nil
+		})
+		w.wait(20 * time.Second)
+		happens(w, first)
+		w.wait(20 * time.Minute)
+	})
+}
+
+var firstMemberIsLost = duringTrial(neverServes, func(_ *world, m *machine) { m.terminate() })
+
+// TestChangeWithoutResultStops checks that no second member gets a change that the first one has not proven.
+func TestChangeWithoutResultStops(t *testing.T) {
+	for name, happens := range map[string]func(*world, *machine){
+		"the machine is lost": func(_ *world, m *machine) { m.terminate() },
+		"the node leaves":     (*world).groupTerminates,
+		"an operator releases the lock": func(w *world, m *machine) {
+			m.agent.submit(model.Request{Kind: model.LockRelease, Instance: m.id, Revision: w.current().lock.holders[0].Revision}, requestTimeout, nil)
+		},
+	} {
+		for _, f := range []flaw{neverServes, refusesClients, rejectsPeers} {
+			t.Run(fmt.Sprint(name, ", flaw ", f), func(t *testing.T) {
+				stopped := false
+				w := duringTrial(f, func(w *world, m *machine) {
+					happens(w, m)
+					c := w.current()
+					_, stopped = w.until(20*time.Minute, func() bool { return len(c.lock.holders) == 0 && c.hasRequest(model.RequestFailed) })
+				}).run(Options{Seed: 1})
+				if r := w.result(); len(r.Violations) > 0 || !stopped || !w.servesWith(3) {
+					t.Errorf("got the violations %v and the problems %q, want none; the change has stopped: %t", r.Violations, w.problems(), stopped)
+				}
+			})
+		}
+	}
+}
