@@ -122,6 +122,9 @@ func (n *node) addUnitDeps(all *agent.Deps, self model.Self, p parts) *etcdchang
 	}
 	all.Successor, all.Offline = next, member.Defragmenter{Unit: unit, Etcd: changer}
 	changes := etcdchange.NewChanges(unit, changer)
+	if n.ports != nil { // only the agent opens ports
+		changes.AgentPorts = n.ports.openPorts
+	}
 	all.Changes = changes
 	return changes
 }

@@ -155,6 +155,12 @@ func (k *portKeeper) save(p config.Port, cause string) {
 	}
 }
 
+func (k *portKeeper) openPorts() []config.Port {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return slices.Clone(k.opened)
+}
+
 // checkOpened returns an error if etcd needs a port that the agent has opened.
 func (k *portKeeper) checkOpened(etcd etcdListens) error {
 	k.mu.Lock()

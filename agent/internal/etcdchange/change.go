@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/internal/backupjobs"
 	"github.com/quorumd/quorumd/agent/internal/etcdunit"
@@ -22,6 +23,8 @@ import (
 type Changes struct {
 	Unit *etcdunit.Unit
 	Etcd backupjobs.Changer
+	// AgentPorts returns the ports that the agent has opened. It is nil without an agent.
+	AgentPorts func() []config.Port
 
 	mu     sync.Mutex
 	starts record.Starts
@@ -182,6 +185,9 @@ type scannedLog struct {
 
 // obstacles returns what is against the next start.
 func (c *Changes) obstacles(ctx context.Context, next nextStart) (oldEntries bool, unusable string) {
+	if why := c.takesPort(next); why != "" {
+		return false, why
+	}
 	last := cmp.Or(c.starts.Served, c.starts.Running, &record.Launch{})
 	// The version of many units is always unknown, so only a new program must prove that it runs.
 	isNewProgram := next.Program != "" && last.SHA256 != next.SHA256
@@ -203,6 +209,20 @@ func (c *Changes) obstacles(ctx context.Context, next nextStart) (oldEntries boo
 		return false, fmt.Sprintf("it is unknown whether etcd %s can read this member's log: %v", next.Etcd, c.log.err)
 	}
 	return c.log.old, ""
+}
+
+// takesPort describes a port of the agent that the next start needs, or returns "". The agent would have to end
+// for that start, in the middle of the change.
+func (c *Changes) takesPort(next nextStart) string {
+	if c.AgentPorts == nil {
+		return ""
+	}
+	for _, p := range c.AgentPorts() {
+		if url := p.Blocks(next.listens); url != "" {
+			return fmt.Sprintf("the next start would listen at %s, but the agent has that port (%s): give etcd another port", url, p.Key)
+		}
+	}
+	return ""
 }
 
 // Apply implements [agent.Changes]. It checks the next start again, because systemd reads the unit's files

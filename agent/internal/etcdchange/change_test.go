@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/internal/backupjobs"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
@@ -158,5 +159,25 @@ func TestUndoKeepsSuspect(t *testing.T) {
 	h.restartAgent("")
 	if got := h.wantPending(h.watch(), quota); !slices.Equal(got.Suspect, []string{quota}) || !got.Runs || got.Unproven != nil {
 		t.Errorf("got %+v, want the running start as the suspect", got)
+	}
+}
+
+// TestAgentKeepsItsPort checks that no restart gives etcd a port that the agent has opened.
+func TestAgentKeepsItsPort(t *testing.T) {
+	h := newUnitHost(t, fakesystemd.Unit{ExecStart: []string{"/usr/bin/etcd", "--listen-metrics-urls=http://127.0.0.1:2382"}})
+	h.Version = fixedVersion("3.6.16")
+	c, opened := h.watch(), config.Default().Listen.Ports()
+	c.AgentPorts = func() []config.Port { return opened }
+	const want = "http://127.0.0.1:2382, but the agent has that port (listen.agents)"
+	got := h.wantPending(c)
+	if !strings.Contains(got.Unusable, want) {
+		t.Fatalf("got the obstacle %q, want one with %q", got.Unusable, want)
+	}
+	if err := c.Apply(t.Context(), model.ApplyChange{Version: got.Version}); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("the restart returns %v, want an error with %q", err, want)
+	}
+	opened = opened[1:]
+	if got := h.wantPending(c); got.Unusable != "" {
+		t.Errorf("got the obstacle %q for a port that the agent has left to etcd, want none", got.Unusable)
 	}
 }

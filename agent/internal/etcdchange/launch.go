@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/units"
 	"github.com/quorumd/quorumd/units/launch"
@@ -30,6 +31,8 @@ type nextStart struct {
 	record.Launch
 	// inputs are the files on which that depends.
 	inputs []string
+	// listens has the values of [config.EtcdListenOptions].
+	listens []string
 	// versionErr is why Launch.Etcd is empty.
 	versionErr error
 }
@@ -58,6 +61,9 @@ func (c *Changes) readNext(ctx context.Context, s units.Service) nextStart {
 	}
 	if !etcd.InContainer && filepath.Base(etcd.Program) == "etcd" && filepath.IsAbs(etcd.Program) {
 		next.Program, next.SHA256 = etcd.Program, c.checksums.of(etcd.Program)
+	}
+	for _, option := range config.EtcdListenOptions() {
+		next.listens = append(next.listens, etcd.Option(option).Text)
 	}
 	next.Quota = quotaOf(etcd.Option("quota-backend-bytes"))
 	next.inputs = slices.Concat(s.Sources, files, []string{next.Program})
