@@ -137,13 +137,17 @@ func (n *node) addWorkerDeps(ctx context.Context, g *errgroup.Group, all *agent.
 	if len(n.cfg.Etcd.Endpoints) > 0 {
 		return
 	}
-	find := byTag(n.cfg.Etcd, p.aws)
-	if domain := n.cfg.Etcd.DiscoverySRV; domain != "" {
-		find = etcd.BySRV(n.cfg.Etcd.ClientScheme(), domain, net.DefaultResolver.LookupSRV)
-	}
-	d := etcd.NewDiscovery(p.client, find, n.log)
+	d := etcd.NewDiscovery(p.client, memberFinder(n.cfg.Etcd, p.aws), n.log)
 	all.MemberReader = d
 	g.Go(func() error { return d.Run(ctx) })
+}
+
+// memberFinder returns the function with which a worker without endpoints finds the members' client URLs.
+func memberFinder(e config.Etcd, aws *lifecycle.Client) func(context.Context) ([]string, error) {
+	if e.DiscoverySRV != "" {
+		return etcd.BySRV(e.ClientScheme(), e.DiscoverySRV, net.DefaultResolver.LookupSRV)
+	}
+	return byTag(e, aws)
 }
 
 // byTag returns a function that finds the members' client URLs by the tag of their Auto Scaling

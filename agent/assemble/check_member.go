@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
@@ -13,7 +12,6 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/sleep"
 	"github.com/quorumd/quorumd/agent/static"
-	"github.com/quorumd/quorumd/units"
 )
 
 // ServingMember is this node's member, as a client sees it.
@@ -22,50 +20,37 @@ type ServingMember struct {
 	URL string
 	// CertificatesEnd is when the first of the certificates that etcd presents, or of their CAs, expires. It is zero without TLS.
 	CertificatesEnd time.Time
-	// HoldsLock reports whether this node is known to hold the lock.
+	// HoldsLock reports whether this node is known to hold the lock. Only the function [HoldsLock] proves the opposite.
 	HoldsLock bool
 }
 
-// servesWithin is longer than an election.
-const servesWithin = 10 * time.Second
+const (
+	// servesWithin is longer than an election.
+	servesWithin = 10 * time.Second
+	askAgain     = 500 * time.Millisecond
+)
 
 // CheckMember returns an error unless a linearizable read through this node's member succeeds on a new connection.
 // It changes nothing, and needs no agent.
 func CheckMember(ctx context.Context, cfg config.Config) (m ServingMember, err error) {
-	n := withoutAgent(cfg)
-	rec, err := n.store.Load()
-	if err != nil {
+	err = visitNode(ctx, cfg, func(v visit) (err error) {
+		m, err = v.checkMember(ctx)
+		return err
+	})
+	return m, err
+}
+
+func (v visit) checkMember(ctx context.Context) (m ServingMember, err error) {
+	n, cfg := v.node, v.node.cfg
+	m.URL = v.self.ClientURL
+	if m.ID, err = servingMember(ctx, v.client, m.URL); err != nil {
 		return m, err
 	}
-	if n.certs, err = member.NewCertSets(cfg.Etcd, n.log); err != nil {
-		return m, err
-	}
-	on, err := openPlatform(ctx, cfg, platformOptions{record: rec})
-	if err != nil {
-		return m, err
-	}
-	defer on.close()
-	conn, err := units.Dial(ctx, units.Options{})
-	if err != nil {
-		return m, err
-	}
-	defer conn.Close()
-	p := parts{platform: on, conn: conn, cluster: cmp.Or(cfg.Cluster, n.savedName(on.id.InstanceID), "any")} // the reads need no existing key
-	self, err := n.connect(ctx, model.Self{Instance: on.id.InstanceID, Address: on.id.PrivateIP.String()}, &p)
-	if err != nil {
-		return m, err
-	}
-	defer p.client.Close()
-	n.certs.LearnNames(p.unit, p.unit.Address)
-	m.URL = self.ClientURL
-	if m.ID, err = servingMember(ctx, p.client, m.URL); err != nil {
-		return m, err
-	}
-	p.client.SetEndpoints([]string{m.URL})
-	lock, _ := p.client.Lock(ctx) // after an error, it has no holders
-	m.HoldsLock = slices.ContainsFunc(lock.Holders, func(h model.Holder) bool { return h.Instance == self.Instance })
-	presented := member.Presented{Sets: n.certs, Address: self.Address, IsLocal: static.IsLocal}
-	if m.CertificatesEnd, err = presented.Until(ctx, m.URL, rec.PeerURL(self)); err != nil {
+	v.client.SetEndpoints([]string{m.URL})
+	lock, _ := v.client.Lock(ctx) // after an error, it has no holders
+	m.HoldsLock = v.isHolderOf(lock)
+	presented := member.Presented{Sets: n.certs, Address: v.self.Address, IsLocal: static.IsLocal}
+	if m.CertificatesEnd, err = presented.Until(ctx, m.URL, v.saved.PeerURL(v.self)); err != nil {
 		return m, err
 	}
 	for _, c := range n.certs.Certificates() {
@@ -82,7 +67,7 @@ func servingMember(ctx context.Context, client *etcd.Client, url string) (model.
 		if err == nil && h.Serves {
 			return h.Member, nil
 		}
-		if time.Now().After(end) || !sleep.For(ctx, 500*time.Millisecond) {
+		if time.Now().After(end) || !sleep.For(ctx, askAgain) {
 			return 0, cmp.Or(err, errors.New("the member at "+url+" responds, but serves no reads"))
 		}
 	}

@@ -44,7 +44,19 @@ func TestCheckMember(t *testing.T) {
 	if err != nil || got.ID == 0 || got.URL != m.ClientURL || !got.CertificatesEnd.Equal(end) {
 		t.Errorf("got %+v and the error %v, want the member at %s, and the end %s", got, err, m.ClientURL, end)
 	}
+	worker := cfg
+	worker.Role, worker.Platform.Self, worker.Etcd.Endpoints = "worker", "w", []string{m.ClientURL}
+	for _, node := range []config.Config{cfg, worker} {
+		if holds, err := HoldsLock(t.Context(), node); holds || err != nil {
+			t.Errorf("a %s holds the free lock: got %t and the error %v", node.Role, holds, err)
+		}
+	}
 	m.Stop()
+	short, stop := context.WithTimeout(t.Context(), askAgain)
+	defer stop()
+	if _, err := HoldsLock(short, cfg); err == nil {
+		t.Error("the lock of a stopped etcd counts as free, want an error")
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
 	if got, err := CheckMember(ctx, cfg); err == nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -34,7 +35,8 @@ certificates that last as long as the CA, if the agents have issued them. If tha
 agent returns. Then it deletes the guard, the agent's units and the program or its package.
 It ends with a read through this node's member, and prints when etcd's certificates expire.
 
-It refuses while etcd needs the agent, or while this node holds the lock.`,
+It refuses while etcd needs the agent, a change of etcd is pending, or a restore is under way.
+It also refuses while this node holds the lock, or cannot read it.`,
 		Example: `  quorumd uninstall
   quorumd uninstall --delete-ca    # if you have a copy of the CA's file elsewhere`,
 		Args: cobra.NoArgs,
@@ -71,31 +73,54 @@ func (a *app) uninstall(ctx context.Context, cfg config.Config, yes, deleteCA bo
 			_, err := assemble.CheckMember(ctx, cfg)
 			return err
 		},
-		HoldsLock: func(ctx context.Context) bool {
-			m, _ := assemble.CheckMember(ctx, cfg) // after an error, it is unknown
-			return m.HoldsLock
-		}}
-	plan, err := uninstall.NewPlan(ctx, node, deleteCA)
-	if err != nil {
-		return err
+		HoldsLock: func(ctx context.Context) (bool, error) { return assemble.HoldsLock(ctx, cfg) },
+		Pending:   func(ctx context.Context) ([]string, error) { return assemble.PendingChanges(ctx, cfg) }}
+	ask := func(ctx context.Context, steps []string) error {
+		a.describeUninstall(node, steps, deleteCA)
+		return a.ui.confirm(ctx, yes)
 	}
-	a.ui.say("etcd keeps running, but this node's backups, warnings and repairs end. These are the steps:\n  %s", strings.Join(plan.Steps(), "\n  "))
-	if !cfg.Platform.Static() {
-		a.ui.say("First delete the lifecycle hooks of the Auto Scaling group, and take quorumd from its user data (docs/install.md, Uninstall).")
-	}
-	if deleteCA && len(node.CAFiles()) > 0 {
-		a.ui.say("Continue only if you have a copy of %s elsewhere. Without it, no client or member can get a new certificate.", cfg.Certificates.CA)
-	}
-	if err := a.ui.confirm(ctx, yes); err != nil {
-		return err
-	}
-	if err := plan.Run(ctx); err != nil {
+	if err := askAndAct(ctx, uninstallChange(node, deleteCA, ask)); err != nil {
 		return err
 	}
 	if files := node.CAFiles(); len(files) > 0 {
 		a.ui.say("The CA's key gives full access to etcd, and is still in %s. Keep a copy elsewhere, and then delete it here.", strings.Join(files, " and "))
 	}
 	return a.proveUninstall(ctx, cfg)
+}
+
+// uninstallChange returns the change whose facts are the steps of the plan.
+func uninstallChange(node uninstall.Node, deleteCA bool, ask func(ctx context.Context, steps []string) error) nodeChange {
+	var plan *uninstall.Plan
+	isStopped := false
+	return nodeChange{
+		stateDir: filepath.Join(node.Root, node.Config.StateDir),
+		check: func(ctx context.Context) (_ []string, err error) {
+			if isStopped { // a new plan would not know which units an error must start again
+				return plan.Steps(), node.CheckIdle(ctx)
+			}
+			if plan, err = uninstall.NewPlan(ctx, node, deleteCA); err != nil {
+				return nil, err
+			}
+			return plan.Steps(), nil
+		},
+		ask: func(ctx context.Context) error { return ask(ctx, plan.Steps()) },
+		excludeAgent: func(ctx context.Context) (func() error, error) {
+			isStopped = true
+			return plan.StopAgent(ctx)
+		},
+		act: func(ctx context.Context) error { return plan.Run(ctx) },
+	}
+}
+
+func (a *app) describeUninstall(node uninstall.Node, steps []string, deleteCA bool) {
+	cfg := node.Config
+	a.ui.say("etcd keeps running, but this node's backups, warnings and repairs end. These are the steps:\n  %s", strings.Join(steps, "\n  "))
+	if !cfg.Platform.Static() {
+		a.ui.say("First delete the lifecycle hooks of the Auto Scaling group, and take quorumd from its user data (docs/install.md, Uninstall).")
+	}
+	if deleteCA && len(node.CAFiles()) > 0 {
+		a.ui.say("Continue only if you have a copy of %s elsewhere. Without it, no client or member can get a new certificate.", cfg.Certificates.CA)
+	}
 }
 
 // proveUninstall prints what a client now sees of this node's member.

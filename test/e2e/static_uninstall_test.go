@@ -30,6 +30,16 @@ func TestStaticUninstall(t *testing.T) {
 	s.all[1].await("quorumd lock release")
 	s.awaitHealthy()
 
+	t.Log("a change is pending, with which etcd would take the agent's port")
+	const dropIn = "/etc/systemd/system/" + etcdUnit + ".d/99-port.conf"
+	a.run(`printf '[Service]\nEnvironment=ETCD_LISTEN_METRICS_URLS=http://0.0.0.0:2382\n' >` + dropIn + "; systemctl daemon-reload")
+	a.refuses("quorumd uninstall --yes", "pending on this node (ETCD_LISTEN_METRICS_URLS)")
+	a.refuses("timeout 70 quorumd restart", "the agent has that port (listen.agents)")
+	a.run("systemctl stop quorumd")
+	a.refuses("quorumd uninstall --yes", "pending on this node (ETCD_LISTEN_METRICS_URLS)")
+	a.run("rm " + dropIn + "; systemctl daemon-reload; systemctl start quorumd")
+	s.awaitHealthy()
+
 	for _, m := range s.all {
 		m.run("cp /etc/ssl/certs/etcd/server.pem /root/short.pem")
 		until := m.run(`date -u -d "$(openssl x509 -in /etc/quorumd/ca.pem -noout -enddate | cut -d= -f2)" '+%F %R UTC'`)

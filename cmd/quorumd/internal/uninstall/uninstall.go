@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/units"
 )
@@ -36,8 +34,10 @@ type Node struct {
 	Certify func(context.Context) error
 	// Serves returns an error unless this node's member serves.
 	Serves func(context.Context) error
-	// HoldsLock asks etcd instead of the agent. It returns false if that is unknown.
-	HoldsLock func(context.Context) bool
+	// HoldsLock asks etcd instead of the agent. It returns an error if that is unknown.
+	HoldsLock func(context.Context) (bool, error)
+	// Pending names the changes that etcd's next start would apply. It needs no agent either.
+	Pending func(context.Context) ([]string, error)
 }
 
 // agentUnits are in the order in which they stop. The first one asks the agent when it stops.
@@ -52,14 +52,17 @@ type step struct {
 // Plan has the steps for one node.
 type Plan struct {
 	node Node
-	// Only the steps in prepare can be taken back, by the commands in undo.
-	prepare, remove []step
-	undo            [][]string
+	// Only the steps in stop and prepare can be taken back, by the commands in undo.
+	stop, prepare, remove []step
+	undo                  [][]string
 }
 
 // NewPlan changes nothing. It returns a [control.Refusal] if etcd or the other nodes still need the agent. With
 // deleteCA, the plan also deletes the file of the CA.
 func NewPlan(ctx context.Context, n Node, deleteCA bool) (*Plan, error) {
+	if err := n.checkNoRestore(); err != nil {
+		return nil, err
+	}
 	p := &Plan{node: n}
 	etcd, err := n.etcdUnit(ctx)
 	if err == nil {
@@ -69,7 +72,7 @@ func NewPlan(ctx context.Context, n Node, deleteCA bool) (*Plan, error) {
 		return nil, err
 	}
 	// Only an earlier run deletes both the units and the CA, and it has then issued the certificates.
-	isRepeated := p.prepare == nil && n.Config.Platform.Static() && n.CAFiles() == nil
+	isRepeated := p.stop == nil && n.Config.Platform.Static() && n.CAFiles() == nil
 	if n.Config.Certificates.CA != "" && !isRepeated {
 		p.prepare = append(p.prepare, step{"give etcd certificates that last as long as the CA", n.Certify})
 	}
@@ -84,7 +87,7 @@ func NewPlan(ctx context.Context, n Node, deleteCA bool) (*Plan, error) {
 		p.remove = append(p.remove, n.command("systemctl", "enable", etcd.Name))
 	}
 	p.planFiles(ctx, etcd, guards, deleteCA)
-	return p, n.checkIdle(ctx)
+	return p, n.CheckIdle(ctx)
 }
 
 func refuse(format string, args ...any) error {
@@ -116,7 +119,7 @@ func (p *Plan) planStop(ctx context.Context) error {
 		case slices.Contains(s.Dependents, n.Config.Etcd.Unit):
 			return refuse("systemd would stop %s together with %s: remove that dependency from etcd's unit, and run: systemctl daemon-reload", n.Config.Etcd.Unit, unit)
 		}
-		p.prepare = append(p.prepare, n.command("systemctl", "disable", "--now", unit))
+		p.stop = append(p.stop, n.command("systemctl", "disable", "--now", unit))
 		if n.systemctl(ctx, "is-enabled", unit) == "enabled" {
 			p.undo = append(p.undo, []string{"systemctl", "enable", unit})
 		}
@@ -140,60 +143,56 @@ func (n Node) command(argv ...string) step {
 	}}
 }
 
-// checkIdle refuses while the agent has work that nothing else would finish.
-func (n Node) checkIdle(ctx context.Context) error {
-	if (record.Store{Dir: filepath.Join(n.Root, n.Config.StateDir)}).LoadStarts().Failed != nil {
-		return refuse("etcd has failed with its last change, and only the agent can start it with the earlier settings; correct the change first, as this command says: quorumd status")
-	}
-	s, err := n.Status(ctx)
-	isOwn := func(h peer.Holder) bool { return h.Instance == s.Instance }
-	switch {
-	case err != nil && n.HoldsLock(ctx):
-		return refuse("this node holds the lock, and its agent does not work, so the other nodes would wait for it; to see how to release it, run on another node: quorumd status")
-	case err != nil: // an agent that has no status does no work
-	case s.Record.Terminating != nil:
-		return refuse("this node is leaving the cluster, and needs the agent for that; to see how far it is, run: quorumd status")
-	case s.Lock != nil && slices.ContainsFunc(s.Lock.Holders, isOwn):
-		return refuse("this node holds the lock, and the other nodes would wait for it; repeat this command when it is free: quorumd lock status")
-	}
-	return nil
-}
-
 // Steps describes the plan.
 func (p *Plan) Steps() (texts []string) {
-	for _, s := range slices.Concat(p.prepare, p.remove) {
+	for _, s := range slices.Concat(p.stop, p.prepare, p.remove) {
 		texts = append(texts, s.text)
 	}
 	return texts
 }
 
-// Run carries out the plan. Its error says in which state the node is, and what to do.
+// StopAgent takes the first steps of the plan. undo lets the agent run as before.
+func (p *Plan) StopAgent(ctx context.Context) (undo func() error, err error) {
+	return func() error { return p.takeBack(ctx) }, p.runOrTakeBack(ctx, p.stop)
+}
+
+// Run takes the steps after [Plan.StopAgent]. Its error says in which state the node is, and what to do.
 func (p *Plan) Run(ctx context.Context) error {
-	if err := p.node.checkIdle(ctx); err != nil { // the operator can have taken long to confirm
+	if err := p.runOrTakeBack(ctx, p.prepare); err != nil {
 		return err
-	}
-	for _, s := range p.prepare {
-		if err := s.run(ctx); err != nil {
-			return fmt.Errorf("%s: %w\n%s", s.text, err, p.takeBack(ctx))
-		}
 	}
 	for i, s := range p.remove {
 		if err := s.run(ctx); err != nil {
 			return fmt.Errorf("%s: %w\nThe agent stays off. Correct the cause, and repeat this command. If the program is already gone, take these steps yourself:\n%s",
-				s.text, err, strings.Join(p.Steps()[len(p.prepare)+i:], "\n"))
+				s.text, err, strings.Join(p.Steps()[len(p.stop)+len(p.prepare)+i:], "\n"))
 		}
 	}
 	return nil
 }
 
-// takeBack lets the agent run as before, because etcd's certificates would expire without it. It describes the result.
-func (p *Plan) takeBack(ctx context.Context) string {
+func (p *Plan) runOrTakeBack(ctx context.Context, steps []step) error {
+	for _, s := range steps {
+		err := s.run(ctx)
+		if err == nil {
+			continue
+		}
+		state := "and the agent's units are as before. Correct the cause, and repeat this command."
+		if err := p.takeBack(ctx); err != nil {
+			state = "but " + err.Error()
+		}
+		return fmt.Errorf("%s: %w\nNo file was deleted, %s", s.text, err, state)
+	}
+	return nil
+}
+
+// takeBack lets the agent run as before, because etcd's certificates would expire without it.
+func (p *Plan) takeBack(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // also after Ctrl-C
 	defer cancel()
 	for _, argv := range p.undo {
 		if _, err := p.node.Run(ctx, argv...); err != nil {
-			return fmt.Sprintf("No file was deleted, but the agent can still be off (%v). Run: systemctl enable --now quorumd quorumd-shutdown", err)
+			return fmt.Errorf("the agent can still be off (%w); run: systemctl enable --now quorumd quorumd-shutdown", err)
 		}
 	}
-	return "No file was deleted, and the agent's units are as before. Correct the cause, and repeat this command."
+	return nil
 }

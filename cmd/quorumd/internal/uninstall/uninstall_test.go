@@ -60,7 +60,8 @@ func newMachine(t *testing.T, files ...string) *machine {
 	m.Node = Node{Config: cfg, Root: t.TempDir(), Run: m.run, Service: m.service,
 		Status:    func(context.Context) (peer.Status, error) { return m.status, nil },
 		Certify:   func(context.Context) error { return m.change("certify") },
-		HoldsLock: func(context.Context) bool { return false },
+		HoldsLock: func(context.Context) (bool, error) { return false, nil },
+		Pending:   func(context.Context) ([]string, error) { return nil, nil },
 		Serves: func(context.Context) error {
 			if slices.Contains(m.changes, m.downAfter) {
 				return errors.New("connection refused")
@@ -107,6 +108,9 @@ func (m *machine) service(_ context.Context, unit string) (units.Service, error)
 
 func (m *machine) uninstall(deleteCA bool) error {
 	p, err := NewPlan(m.t.Context(), m.Node, deleteCA)
+	if err == nil {
+		_, err = p.StopAgent(m.t.Context())
+	}
 	if err != nil {
 		return err
 	}
