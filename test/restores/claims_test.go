@@ -42,6 +42,9 @@ func (l *lab) judge(ended []*command) {
 			err = errors.Join(err, l.checkVoterKept(c), l.checkClaim(c, quorumCanEnd))
 		}
 		if err != nil {
+			for _, n := range slices.Repeat(l.nodes, 2) { // so that the failure also names a second cluster
+				_, _ = l.writer.put(l.t.Context(), n)
+			}
 			l.must(fmt.Errorf("%s has ended with %s, but: %w", c, c.cmd.ProcessState, err))
 		}
 	}

@@ -80,7 +80,10 @@ func (l *lab) advised(all []status) (tasks []task) {
 	return tasks
 }
 
-func (s status) leavesChoice() bool { return s.Situation == unfinished && s.is(model.StepDecide) }
+// leavesChoice reports whether the operator can either continue with the manual, or cancel.
+func (s status) leavesChoice() bool {
+	return s.Situation == unfinished && s.is(model.StepDecide) && stepOf(s.Command) == cancel
+}
 
 // decided returns the operator's step for each node that leaves a choice. As soon as a node has restored data,
 // the operator begins no further restore, and starts only the nodes that have such data.

@@ -69,18 +69,18 @@ func allHealthy(all []status) (err error) {
 // waitsEndWithin is enough for the waits that do end alone, such as those for an election or for a learner.
 const waitsEndWithin = 45 * time.Second
 
-// checkNoVainWait checks that these nodes ask for an operator, if an agent is off. No command may be acting.
+// checkNoVainWait checks that these nodes ask for an operator, if an agent is off or held. No command may be acting.
 func (l *lab) checkNoVainWait(nodes ...*node) {
 	ctx, cancel := context.WithTimeout(l.t.Context(), waitsEndWithin)
 	defer cancel()
 	for _, n := range nodes {
 		l.must(fleetcheck.UntilShown(ctx, time.Second, "a step in the status of "+n.ID, func(context.Context) error {
-			off := slices.IndexFunc(l.nodes, func(o *node) bool { return !o.agentIsOn() })
+			off := slices.IndexFunc(l.nodes, func(o *node) bool { return !o.agentIsOn() || l.status(o).Situation == unfinished })
 			if off < 0 {
 				return nil
 			}
 			s := l.status(n)
-			return unless(s.is(model.StepRun) || s.is(model.StepDecide), "the agent of %s will not start, but the status is: %s", l.nodes[off].ID, s)
+			return unless(s.is(model.StepRun) || s.is(model.StepDecide), "%s will not start on its own, but the status is: %s", l.nodes[off].ID, s)
 		}))
 	}
 }
