@@ -54,10 +54,17 @@ func (o operator) work() step {
 			o.run(n, o.line(stop), fault{})
 		}
 	}
-	o.fumble(first, restore)
-	choice, last := cancel, cancel
-	if !o.oneIn(4) {
-		choice, last = restore, join
+	// The first try ends while the restore can still be canceled.
+	o.run(first, o.line(restore), o.faultAt(1+o.rand.IntN(lines[restore].asking+linesBeforeArchive)))
+	choice, last := restore, join
+	if o.oneIn(4) {
+		choice, last = cancel, cancel
+		o.fumble(first, cancel)
+	} else {
+		if o.oneIn(2) {
+			o.run(first, o.line(restore), o.fault(restore))
+		}
+		o.fumble(first, restore)
 		o.fumble(first, restore)
 		if !o.oneIn(4) {
 			o.run(first, o.line(restore), fault{})
@@ -124,11 +131,21 @@ func (o operator) beginAny(last *node) *command {
 
 // lines says how many lines a step prints at most: up to its question, and after it. If a number is too low,
 // the table of hits shows lines without one.
-var lines = map[step]struct{ asking, acting int }{stop: {2, 5}, restore: {11, 11}, join: {2, 5}, cancel: {3, 3}}
+var lines = map[step]struct{ asking, acting int }{stop: {2, 5}, restore: {11, 10}, join: {2, 5}, cancel: {3, 3}}
+
+// linesBeforeArchive is how many lines a restore prints between its question and the archiving of the old data.
+const linesBeforeArchive = 3
+
+func (o operator) blow() blow { return pick(o, ctrlC, ctrlC, kill, kill, powerCut) }
+
+// faultAt ends a command at the line with this number.
+func (o operator) faultAt(line int) fault {
+	return fault{o.blow(), func(c *command, _ string) bool { return len(c.output) == line }}
+}
 
 // fault ends a command at a random line, mostly after the question.
 func (o operator) fault(s step) fault {
-	b, isEarly := pick(o, ctrlC, ctrlC, kill, kill, powerCut), o.oneIn(5)
+	b, isEarly := o.blow(), o.oneIn(5)
 	early, late := 1+o.rand.IntN(lines[s].asking), 1+o.rand.IntN(lines[s].acting)
 	return fault{b, func(c *command, _ string) bool {
 		switch asked := slices.Index(c.output, question) + 1; {
