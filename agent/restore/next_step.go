@@ -86,6 +86,8 @@ func (s standing) nextStep() model.NextStep {
 		return advise(problem.FindRestored)
 	case phase == record.PhaseResuming:
 		return repeat
+	case otherServes:
+		return advise(problem.CancelOrStop, say.Node(serving.name)).On(s.self)
 	}
 	return advise(problem.RestoreOrCancel).On(s.self)
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -17,7 +16,6 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/reserve"
 	"github.com/quorumd/quorumd/agent/restore/internal/source"
 	"github.com/quorumd/quorumd/agent/shell"
@@ -25,19 +23,13 @@ import (
 
 // Plan checks whether the snapshot can be restored on this node now.
 func Plan(ctx context.Context, cfg config.Config, open OpenPlatform, o Options) (*Restore, error) {
-	saved, err := record.Store{Dir: cfg.StateDir}.LoadRestore()
-	if err != nil && !errors.Is(err, fs.ErrPermission) { // a later step needs root, too
-		return nil, err
-	}
 	var snapshot *source.Snapshot
-	if !o.repeats(saved) { // a wrong argument is the most likely error, so report it first
+	o, repeats := o.AsFirstTried(cfg)
+	if !repeats { // a wrong argument is the most likely error, so report it first
+		var err error
 		if snapshot, err = openForPlan(ctx, cfg, o); err != nil {
 			return nil, err
 		}
-	} else if o.Moment != nil && !saved.Data.Time.IsZero() { // an age such as 10m would now select a later moment
-		same := *o.Moment
-		same.Time = saved.Data.Time
-		o.Moment, o.Selection, o.Command = &same, saved.Data.Selection, saved.Command
 	}
 	r, err := openRestore(ctx, cfg, open, o)
 	if err != nil {
@@ -107,6 +99,10 @@ func (r *Restore) plan(ctx context.Context, o Options) error {
 	if err := r.chooseData(ctx, dirs, o); err != nil || r.Started {
 		return err
 	}
+	isRepeat := r.saved.Data != nil && r.saved.Data.Selection == o.Selection && !o.DryRun
+	if isRepeat && r.seen.serves(r.saved.Cluster) {
+		return r.refuseHealthy(r.saved.Cluster) // by now, the snapshot would count as that of another cluster
+	}
 	if r.Continues {
 		return r.checkOldCluster(ctx, o)
 	}
@@ -173,6 +169,10 @@ func (r *Restore) checkJob(ctx context.Context, o Options) error {
 	o.OtherCluster = o.OtherCluster || resumed || r.hasChosen(r.Job.Source, o)
 	if err := r.judgeData(ctx, o); err != nil {
 		return err
+	}
+	if isOtherData := r.saved.Data != nil && r.saved.Data.Content != r.Job.Source; isOtherData && r.saved.Phase.Holds() {
+		r.Verdict.Warnings = append(r.Verdict.Warnings, fmt.Sprintf("this is not the data of the unfinished restore on this node, which has read revision %d from %s; this command replaces that restore",
+			r.saved.Data.Revision, r.saved.Data.Selection))
 	}
 	if err := r.checkOldCluster(ctx, o); err != nil || resumed { // an interrupted job can already use its disk space
 		return err

@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/member"
@@ -32,6 +33,21 @@ func (o Options) repeats(s record.Restore) bool {
 		return false
 	}
 	return o.Selection == s.Data.Selection || o.Command == s.Command
+}
+
+// AsFirstTried reports whether the options repeat an interrupted command. The result then has the time of that
+// command, because an age such as 10m would now select a later moment.
+func (o Options) AsFirstTried(cfg config.Config) (_ Options, repeats bool) {
+	saved, _ := record.Store{Dir: cfg.StateDir}.LoadRestore() // the plan returns the error
+	if !o.repeats(saved) {
+		return o, false
+	}
+	if o.Moment != nil && !saved.Data.Time.IsZero() {
+		same := *o.Moment
+		same.Time = saved.Data.Time
+		o.Moment, o.Selection, o.Command = &same, saved.Data.Selection, saved.Command
+	}
+	return o, true
 }
 
 // hasChosen reports whether an interrupted command has chosen data with this content.

@@ -69,6 +69,7 @@ Exit codes:
 		if err != nil {
 			return err
 		}
+		found = a.withRestoreFinding(cmd.Context(), found)
 		if output.value == "json" {
 			if err := a.ui.json(append([]doctor.Finding{}, found...)); err != nil {
 				return err

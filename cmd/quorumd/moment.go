@@ -42,9 +42,25 @@ func parseCluster(text string) (model.ClusterID, error) {
 	return id, nil
 }
 
-// moment returns nil if the flags select none. A flag with an empty value counts, so that an unset
+// moment is parse and sayTime.
+func (m *momentFlags) moment() (*restore.Moment, error) {
+	chosen, err := m.parse()
+	if err == nil {
+		m.sayTime(chosen)
+	}
+	return chosen, err
+}
+
+// sayTime prints the time that an age means, because the same words select a later moment in the next command.
+func (m *momentFlags) sayTime(chosen *restore.Moment) {
+	if _, relative := parseAge(m.time); relative {
+		m.cmd.PrintErrf("To select the same moment again, use --time %s\n", chosen.Time.UTC().Format(time.RFC3339))
+	}
+}
+
+// parse returns nil if the flags select no moment. A flag with an empty value counts, so that an unset
 // variable of a script never selects another moment.
-func (m *momentFlags) moment() (_ *restore.Moment, err error) {
+func (m *momentFlags) parse() (_ *restore.Moment, err error) {
 	set, given := m.cmd.Flags().Changed, 0
 	for _, one := range []bool{set("revision"), set("time"), m.latest} {
 		if one {
@@ -62,9 +78,6 @@ func (m *momentFlags) moment() (_ *restore.Moment, err error) {
 	case set("time"):
 		if out.Time, err = parseMoment(m.time, time.Now()); err != nil {
 			return nil, usageError{err}
-		}
-		if _, relative := parseAge(m.time); relative { // the same words select a later moment in the next command
-			m.cmd.PrintErrf("To select the same moment again, use --time %s\n", out.Time.UTC().Format(time.RFC3339))
 		}
 	}
 	out.Cluster, err = parseCluster(m.cluster)

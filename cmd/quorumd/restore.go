@@ -86,7 +86,7 @@ members yourself with 'etcdctl member add'.`,
 		if stop || cancelStop {
 			return a.stopOrCancel(ctx, cmd, args, stop, yes)
 		}
-		if o.Moment, err = moment.moment(); err != nil {
+		if o.Moment, err = moment.parse(); err != nil {
 			return err
 		}
 		if o.Moment != nil && (join || len(args) == 1) {
@@ -105,6 +105,11 @@ members yourself with 'etcdctl member add'.`,
 			o.Snapshot = args[0]
 		}
 		o.Selection, o.Command = repeatedCommand(f, o)
+		o, _ = o.AsFirstTried(a.quietConfig())
+		moment.sayTime(o.Moment)
+		if o.Stdin = a.ui.in; isStdin(o.Snapshot) && isTerminal(os.Stdin) {
+			o.Snapshot, o.Stdin = "-", terminalInput{}
+		}
 		return a.restore(ctx, o, commandAfterDryRun(f, o), yes, output.value == "json")
 	}
 	return cmd
@@ -125,10 +130,7 @@ func (a *app) restore(ctx context.Context, o restore.Options, command string, ye
 	if err != nil {
 		return err
 	}
-	if isStdin(o.Snapshot) && isTerminal(os.Stdin) {
-		return usageError{errors.New("standard input is a terminal: pipe the snapshot into the command, or name its file")}
-	}
-	o.Stdin, o.Report, o.Progress = a.ui.in, a.step, a.ui.progress()
+	o.Report, o.Progress = a.step, a.ui.progress()
 	o.Store = func(ctx context.Context, url string) (*backup.Store, error) {
 		if url == "" && cfg.Backup.URL == "" {
 			return nil, usageError{errors.New("no backup URL is configured: set backup.url in quorumd.yaml, or name the backup by its URL")}
@@ -186,6 +188,13 @@ func (a *app) restore(ctx context.Context, o restore.Options, command string, ye
 		a.ui.say("  3. Run: etcdctl member promote ID")
 	}
 	return err
+}
+
+// terminalInput fails only when it is read, because an interrupted restore can continue without its snapshot.
+type terminalInput struct{}
+
+func (terminalInput) Read([]byte) (int, error) {
+	return 0, mistake("standard input is a terminal: pipe the snapshot into the command, or name its file")
 }
 
 // isStdin reports whether the argument of restore names standard input.

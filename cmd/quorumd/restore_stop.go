@@ -92,7 +92,7 @@ func (a *app) cancelRestore(ctx context.Context, cfg config.Config, yes bool) er
 	case seen.WasRunning:
 		text = "This node was not stopped, so there was nothing to cancel. The command never brings back data that a restore has replaced."
 	case !seen.Serves:
-		text = "etcd runs again with " + data + ", but does not serve yet. Run this command on each other node that you have stopped."
+		text = "etcd runs again with " + data + ", but a read has not succeeded yet. Run this command on each other node that you have stopped, and then check: quorumd status"
 	}
 	_, err = fmt.Fprintln(a.ui.out, text)
 	return err

@@ -2,9 +2,13 @@ package main
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/assemble"
+	"github.com/quorumd/quorumd/agent/doctor"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/record"
 )
@@ -42,4 +46,17 @@ func (a *app) withRestore(ctx context.Context, f statusFlags, c peer.Cluster) pe
 		}
 	}
 	return c
+}
+
+// withRestoreFinding puts an unfinished restore first, in place of the findings that only describe its halfway state.
+func (a *app) withRestoreFinding(ctx context.Context, found []doctor.Finding) []doctor.Finding {
+	c, isUnfinished := a.restoreLines(ctx, statusFlags{})
+	if !isUnfinished {
+		return found
+	}
+	found = slices.DeleteFunc(found, func(f doctor.Finding) bool {
+		return slices.Contains([]string{doctor.WarnNotHealthy, string(model.TagConflict), string(model.ClusterReplaced)}, f.Word)
+	})
+	detail := strings.TrimSuffix(c.Text+". "+c.Do+": "+c.Command, ": ")
+	return slices.Insert(found, 0, doctor.Finding{Word: doctor.WarnNotHealthy, Failed: true, Detail: detail})
 }

@@ -81,9 +81,13 @@ func (l *lab) expect(code int, s step, nodes ...*node) {
 }
 
 // interrupt begins a restore, and presses Ctrl-C at a line with this text.
-func (l *lab) interrupt(n *node, text string) {
-	c := l.run(n, l.line(restore), ctrlCAt(text))
+func (l *lab) interrupt(n *node, text string) { l.runUntil(n, l.line(restore), text) }
+
+// runUntil is like interrupt, for any command.
+func (l *lab) runUntil(n *node, line, text string) *command {
+	c := l.run(n, line, ctrlCAt(text))
 	l.must(unless(c.struck && c.code() != 0, "%s was not interrupted at %q", c, text))
+	return c
 }
 
 // awaitReferral waits until the status of a running node sends the operator to a stopped one.

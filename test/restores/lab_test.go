@@ -70,7 +70,7 @@ type lab struct {
 }
 
 // newLab returns a healthy cluster. Its nodes run the given binary, or the one under test if that is "".
-func newLab(t *testing.T, p platform, binary string) *lab {
+func newLab(t *testing.T, p platform, binary string, agentEnv ...string) *lab {
 	l := &lab{t: t, writer: &writer{}}
 	bin, err := programs()
 	l.must(err)
@@ -82,7 +82,7 @@ func newLab(t *testing.T, p platform, binary string) *lab {
 	t.Cleanup(done)
 	logs, err := os.MkdirTemp("", "restores-")
 	l.must(err)
-	l.fleet, err = processhosts.New(processhosts.Config{Binaries: bin, Logs: logs, Backups: true, Hook: patience})
+	l.fleet, err = processhosts.New(processhosts.Config{Binaries: bin, Logs: logs, Backups: true, Hook: patience, AgentEnv: agentEnv})
 	l.must(err)
 	t.Cleanup(l.close)
 	l.launch(p)
