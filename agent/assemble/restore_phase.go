@@ -49,7 +49,9 @@ func (n *node) awaitRestore(ctx context.Context, isCopy bool) error {
 func (n *node) endRestore(ctx context.Context) {
 	for sleep.For(ctx, time.Second) {
 		saved, err := n.store.LoadRestore()
-		if awaitsMember := saved.Phase == record.PhaseStarting || saved.Phase == record.PhaseJoining; err != nil || !awaitsMember {
+		// An owner does not wait for the phase, so it also starts data whose command was killed after the last step.
+		ownerCanStart := n.cfg.Etcd.HasOwner() && saved.Phase == record.PhaseReplacing
+		if awaitsMember := saved.Phase == record.PhaseStarting || saved.Phase == record.PhaseJoining || ownerCanStart; err != nil || !awaitsMember {
 			if n.cfg.Etcd.HasOwner() { // the agent keeps running during such a restore
 				continue
 			}
