@@ -52,16 +52,17 @@ func (r *Restore) checkResume(ctx context.Context) (facts []string, err error) {
 			facts = append(facts, "the agent of "+string(id)+" does not respond")
 		}
 	}
-	return facts, r.checkOnlyCluster(rec.Cluster)
+	return facts, r.checkOnlyCluster(ctx, rec.Cluster)
 }
 
 // checkOnlyCluster returns an error if another cluster has replaced own, or could serve next to it.
-func (r *Restore) checkOnlyCluster(own model.ClusterID) error {
+func (r *Restore) checkOnlyCluster(ctx context.Context, own model.ClusterID) error {
 	if own == 0 {
 		return nil
 	}
-	if r.isReplaced(own) {
-		return fmt.Errorf("a restore has already replaced cluster %s, so this node must not start with its old data; to join the restored cluster, run: %s", own, joinRestored)
+	if r.isReplaced(own) || r.onStatic() && r.hasStoredSuccessor(ctx, own) {
+		return fmt.Errorf("a restore has already replaced cluster %s, so this node must not start with its old data; to join the restored cluster, run: %s\n"+
+			"If that restore was a mistake, or its node is lost, restore the old data instead (docs/restore.md, Take back a restore)", own, joinRestored)
 	}
 	for _, o := range r.seen.others {
 		servesOther := o.serves != 0 && o.serves != own
@@ -138,7 +139,7 @@ func (r *Restore) Release(ctx context.Context, report func(string)) (seen Resume
 	if err := r.lookAround(ctx); err != nil {
 		return seen, err
 	}
-	if err := r.checkOnlyCluster(rec.Cluster); err != nil {
+	if err := r.checkOnlyCluster(ctx, rec.Cluster); err != nil {
 		return seen, errors.Join(err, r.enter(record.PhaseStopped))
 	}
 	if rec.Cluster == 0 || r.saved.Cluster != rec.Cluster {

@@ -36,6 +36,8 @@ type standing struct {
 	joins model.ClusterID
 	// isReplaced reports whether --cancel would refuse because of another cluster.
 	isReplaced bool
+	// replacedServes reports whether other nodes serve a cluster that a restore has replaced.
+	replacedServes bool
 }
 
 func (s *standing) observe(ctx context.Context, cfg config.Config, open OpenPlatform) error {
@@ -52,7 +54,8 @@ func (s *standing) observe(ctx context.Context, cfg config.Config, open OpenPlat
 	if err = errors.Join(err, unknown); err != nil {
 		return err
 	}
-	s.self, s.seen, s.isReplaced = r.self.Instance, r.seen, r.checkOnlyCluster(rec.Cluster) != nil
+	s.self, s.seen, s.isReplaced = r.self.Instance, r.seen, r.checkOnlyCluster(ctx, rec.Cluster) != nil
+	_, s.replacedServes = r.seen.find(func(o otherNode) bool { return o.serves != 0 && r.isReplaced(o.serves) })
 	s.joins, _ = r.clusterToJoin(data) // 0 if there is none
 	return nil
 }
@@ -70,7 +73,7 @@ func (s standing) nextStep() model.NextStep {
 	switch {
 	case s.joins != 0:
 		return advise(problem.JoinRestored, say.ID(s.joins)).On(s.self)
-	case founds(phase) && otherServes:
+	case founds(phase) && otherServes, s.replacedServes && otherServes:
 		return there(problem.StopServing, serving)
 	case founds(phase) && hasRival:
 		return there(problem.StopRival, rival)

@@ -95,6 +95,8 @@ func (r *Restore) continueSaved(ctx context.Context, dirs datadir.Dirs) bool {
 		job = *built
 	case data.Cluster != r.saved.Cluster:
 		return false
+	case isHeld && r.hasStoredSuccessor(ctx, r.saved.Cluster): // the chain of clusters never goes back, so take a new id
+		return false
 	case isHeld:
 	case etcdRuns, r.agentRuns(ctx):
 		r.Started = true

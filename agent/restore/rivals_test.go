@@ -33,6 +33,6 @@ func TestSecondCluster(t *testing.T) {
 			r.seen.serving = map[string]model.ClusterID{"b": c.b.serves}
 		}
 		wantError(t, name+": restore", r.checkNoRival(0), c.restore)
-		wantError(t, name+": --cancel", r.checkOnlyCluster(2), c.cancel)
+		wantError(t, name+": --cancel", r.checkOnlyCluster(t.Context(), 2), c.cancel)
 	}
 }

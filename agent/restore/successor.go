@@ -59,3 +59,20 @@ func (r *Restore) record(ctx context.Context, store *backup.Store, id model.Clus
 	c := model.Successor{Cluster: id, Instance: r.self.Instance, Group: r.group.OwnARN()}
 	return backupjobs.RecordClusterAt(ctx, store, c, name, rebuild.HighestRevision(ctx, r.Job.Dirs), lost...)
 }
+
+// hasStoredSuccessor reports whether the backup store shows that a restore has replaced a cluster which does not serve.
+// If the nodes share the store, it shows that even while the restored node is silent. An outage of the store proves
+// nothing, and must not keep etcd down.
+func (r *Restore) hasStoredSuccessor(ctx context.Context, id model.ClusterID) bool {
+	if r.cfg.Backup.URL == "" || !r.Managed || r.seen.serves(id) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
+	defer cancel()
+	store, err := backup.Open(ctx, r.cfg.Backup.URL, r.backups)
+	if err != nil {
+		return false
+	}
+	last, err := store.WithoutSuccessor(ctx, []model.ClusterID{id})
+	return err == nil && len(last) == 0
+}

@@ -49,7 +49,7 @@ func (a *app) stopForRestore(ctx context.Context, cfg config.Config, yes bool) e
 	if err := askAndAct(ctx, a.restoreStep(cfg, r, ask, r.Pause)); err != nil {
 		return err
 	}
-	instead := "To continue with the old data instead, run: quorumd restore --cancel"
+	instead := "To continue with this node's present data instead, run: quorumd restore --cancel"
 	if !r.CanCancel() {
 		instead = "An unfinished restore has already given up this node's old data. To finish it instead, run: quorumd status"
 	}
