@@ -236,7 +236,9 @@ func (w *kubeadmWorld) judge(c *kubeadmTerminal, code int) {
 			w.begun = c.seen[0].prepared.cluster
 		}
 	case strings.HasPrefix(last, kubeadmPrepare):
-		promise = func(s kubeadmState) bool { return s.prepared.choice != "" && strings.HasSuffix(last, s.prepared.choice) }
+		promise = func(s kubeadmState) bool {
+			return s.prepared.choice != "" && strings.HasSuffix(last, s.prepared.choice)
+		}
 	case strings.HasPrefix(last, kubeadmStopped):
 		promise = func(s kubeadmState) bool { return !s.runs }
 	case strings.HasPrefix(last, kubeadmStarted):
