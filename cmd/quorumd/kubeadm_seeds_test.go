@@ -35,6 +35,7 @@ const (
 )
 
 // TestKubeadmSeeds lets a careless operator restore twice. Each time, quorumd status must lead to the chosen data.
+// Each acknowledged write must stay on the disk, and each exit code 0 must be true.
 func TestKubeadmSeeds(t *testing.T) {
 	t.Parallel()
 	for seed := range *kubeadmSeeds {

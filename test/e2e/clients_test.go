@@ -37,7 +37,12 @@ var allStages = []stage{
 	{name: "reboots", run: (*applications).rebootAll},
 }
 
-// TestClients runs real clients with the settings of docs/clients.md while the cluster changes.
+// TestClients runs real clients with the settings of docs/clients.md while the cluster changes. They know only the
+// DNS name of a cluster with TLS and authentication.
+//
+// After each stage, each client must write again, and every acknowledged write must exist. No client may restart,
+// except kube-scheduler during the recovery. PostgreSQL must stay primary, unless Patroni's log shows the fault of
+// Patroni 4.0 that the page describes.
 func TestClients(t *testing.T) {
 	selected := selectStages(t)
 	page, err := clients.ReadPage()

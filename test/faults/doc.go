@@ -9,10 +9,11 @@
 // an application writes to etcd. Then the test waits until all instances are in service and all
 // their members are voters. At the end, it checks that
 //
-//   - the cluster is the same as before
+//   - the cluster is the same as before, unless it was lost
 //   - every acknowledged write still exists
-//   - every lifecycle hook was completed in time
-//   - the first two lines of `quorumd status` were never wrong for more than 10 s on any node
+//   - every lifecycle hook was completed in time, if its agent could complete it
+//   - the first two lines of `quorumd status` were never wrong for more than 10 s on any node, and asked
+//     for an operator only with reason
 //
 // The table shows how long each scenario took, and how long the application waited for a write.
 //

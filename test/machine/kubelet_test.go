@@ -9,7 +9,9 @@ import (
 	"testing"
 )
 
-// TestKubelet types docs/kubernetes.md on a single node, with containerd and the real kubelet.
+// TestKubelet types docs/kubernetes.md on a single node, with containerd and the real kubelet. It adds a disk near
+// the kubelet's limit, mistakes in the manifest, kills for lack of memory, a defragmentation that outlasts the liveness
+// probe, a new firmware id, and the loss of the machine.
 func TestKubelet(t *testing.T) {
 	n := newNode(t)
 	n.step("boot", n.boot)

@@ -9,7 +9,7 @@
 //
 //   - No cluster accepts a write after a later cluster has accepted one (writer_test.go).
 //   - Each exit code 0 is true, and so is "nothing was changed" (claims_test.go).
-//   - No node advises waiting for an agent that will not start, and the advice leads to one healthy cluster of
-//     three (status_test.go, follow_test.go).
+//   - While an agent is stopped, each node asks for an operator within 45 seconds, and the advice leads to one
+//     healthy cluster of three (status_test.go, follow_test.go).
 //   - That cluster has the chosen data, and each node still has all writes that it has acknowledged (data_test.go).
 package restores
