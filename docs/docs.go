@@ -4,7 +4,7 @@ package docs
 
 import "embed"
 
-// Pages has each page of this directory. It lacks README.md and CHANGELOG.md, because go:embed
+// Pages has each page of this directory. The changelog is one of them, because go:embed
 // neither reads a parent directory nor follows a link.
 //
 //go:embed *.md

@@ -62,7 +62,7 @@ func TestFindFails(t *testing.T) {
 		"#backups":                      "2 pages have a section \"backups\"; choose one:\n  quorumd docs runbook backups\n  quorumd docs security backups",
 		"#no-laeder":                    "no page has a section \"no-laeder\"; the nearest is:\n  quorumd docs runbook no-leader",
 		"#xyzzy":                        `no page has a section "xyzzy"; ` + listHint,
-		"changelog":                     "changelog" + outside,
+		"contributing":                  "contributing" + outside,
 		"../README.md#limits":           "../README.md" + outside,
 		"../.github/SECURITY.md":        "../.github/SECURITY.md" + outside,
 		"../agent/doc.go).":             "../agent/doc.go" + outside,

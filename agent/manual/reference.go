@@ -32,7 +32,7 @@ func splitReference(reference string) (file, heading string) {
 }
 
 // topLevel has the documents of the repository that are not in the directory docs.
-var topLevel = []string{"readme", "changelog", "contributing", "license"}
+var topLevel = []string{"readme", "contributing", "license"}
 
 // pageName returns the name of the page in a path or an address. inDocs is false for a file in another place.
 func pageName(file string) (name string, inDocs bool) {
@@ -42,5 +42,6 @@ func pageName(file string) (name string, inDocs bool) {
 	if strings.Contains(file, "://") || slices.Contains(topLevel, strings.ToLower(name)) {
 		return name, false
 	}
-	return name, path.Clean(dir) == "." || path.Base(dir) == "docs"
+	isOldChangelog := file == "../CHANGELOG.md" // the link in the pages of earlier releases
+	return name, path.Clean(dir) == "." || path.Base(dir) == "docs" || isOldChangelog
 }

@@ -29,6 +29,7 @@ if it begins with #.
 ` + notIncluded,
 		Example: `  quorumd docs runbook | less
   quorumd docs runbook no-leader
+  quorumd docs changelog
   quorumd docs docs/runbook.md#no-leader
   quorumd docs docs/tls.md, Replace the CA`,
 		ValidArgsFunction: completeDocs,
@@ -50,7 +51,7 @@ if it begins with #.
 	}
 }
 
-const notIncluded = "README.md, CHANGELOG.md and CONTRIBUTING.md are not included. They are in quorumd's source code."
+const notIncluded = "README.md and CONTRIBUTING.md are not included. They are in quorumd's source code."
 
 // contents lists the pages of the manual.
 func (u *ui) contents(m manual.Manual) error {

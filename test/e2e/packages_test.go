@@ -203,7 +203,7 @@ func TestByHand(t *testing.T) {
 		}
 		f.exec(ctx, h, "sed", "-i", "s/^MemoryMax=.*/MemoryMax=256M/", unitDir+"/"+agentUnit)
 		f.keepsEtcd(ctx, h, func() {
-			f.follow(ctx, h, newDir, "../CHANGELOG.md", "10-upgrade.conf")
+			f.follow(ctx, h, newDir, "changelog.md", "10-upgrade.conf")
 			f.follow(ctx, h, newDir, "upgrade.md", "/opt/bin/quorumd.new")
 		})
 		f.awaitVersion(ctx, h, newVersion)

@@ -25,7 +25,7 @@ type offers map[string]bool
 
 func (o offers) add(words ...string) { o[strings.Join(words, " ")] = true }
 
-// withdrawn are the offers that no longer hold, with the reason. CHANGELOG.md lists them.
+// withdrawn are the offers that no longer hold, with the reason. docs/changelog.md lists them.
 var withdrawn = map[string]string{
 	"json metrics/v1/status .machine": "the id of Zincati's lock is derived from it, and the port has no authentication",
 	`template cloudformation MembersSecurityGroup GroupDescription by default "etcd members and their agents, between themselves"`: "the releases have different texts, so a parameter selects this one",
