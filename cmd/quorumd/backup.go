@@ -28,8 +28,9 @@ func (a *app) backupCommand() *cobra.Command {
 		Long: `One agent of the cluster uploads snapshots of etcd to backup.url, at the interval that
 backup.every sets. If the data has not changed since the last snapshot, the agent uploads
 the next one only after a day. The agents delete old snapshots only if backup.keep,
-keep_hourly, keep_daily or keep_weekly is set. With backup.log.every, an agent also uploads
-etcd's log, from which 'backup export' and 'quorumd restore' get the data of any moment.
+keep_hourly, keep_daily or keep_weekly is set, as after 'quorumd init' and 'setup-kubeadm'.
+With backup.log.every, an agent also uploads etcd's log, from which 'backup export' and
+'quorumd restore' get the data of any moment.
 
 'backup now' sends a request to the agent of this node. The other subcommands read
 backup.url themselves, so they also work on machines without an agent. If the store lacks a

@@ -38,13 +38,15 @@ func (a *app) backupUndeleteCommand() *cobra.Command {
 		Short: "Write deleted or overwritten keys back, while the cluster keeps running",
 		Long: `Write keys back that are missing now. The command shows these keys, and asks before it writes.
 Run it on a member, because it uses the agent's certificate and password. Choose the keys in
-one of three ways:
+one of these ways:
 
   --deleted             those that were deleted at these revisions. Each gets the last value that
                         it had before, without Kubernetes' mark for deletion.
                         'quorumd backup deletions' prints this command for each mistake.
   --revision or --time  those that existed at this moment, with their values of that moment.
                         'quorumd backup history' prints this command for an overwritten value.
+  --latest              those in the newest backup. Without backup.log.every, that is the newest
+                        snapshot, so this undoes a delete until the next snapshot is made.
   --revert              those that an earlier run has changed. Each run prints this command.
 
 A key that exists with another value is named, and stays as it is, unless you add --overwrite.
@@ -59,7 +61,8 @@ A pattern must match the whole key. A * matches any bytes, also slashes. Write \
 \\ for a backslash, and \x0a for any byte.`,
 		Example: `  quorumd backup undelete --deleted 1820-1851 --match '/app/*'
   quorumd backup undelete --deleted 1820-1851 --exclude '/app/sessions/*' --dry-run
-  quorumd backup undelete --time 10m --match /app/password --overwrite`,
+  quorumd backup undelete --time 10m --match /app/password --overwrite
+  quorumd backup undelete --latest --match '/app/*'`,
 		Args: cobra.NoArgs,
 	}
 	f.output = outputFlag(cmd, "text", "json")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -144,6 +145,22 @@ func TestUndelete(t *testing.T) {
 	if ttl := need(l.client.TimeToLive(ctx, lease)).GrantedTTL; ttl != 600 {
 		t.Errorf("the lease has the TTL %d, want 600", ttl)
 	}
+}
+
+// TestUndeleteFromEarlierSnapshot takes the steps of docs/continuous-backups.md for a store without a log.
+func TestUndeleteFromEarlierSnapshot(t *testing.T) {
+	t.Parallel()
+	l, ctx, earlier := newUndeleteLab(t, 1), t.Context(), t.TempDir()
+	l.put("/app/key", "value")
+	before := l.keys()
+	l.backUpAndDelete()
+	name := need(need(backup.Open(ctx, "file://"+l.dir, backup.Options{})).Newest(ctx, l.cluster())).Name
+	l.backUpAndDelete()
+	l.undelete(ctx, nil, "--yes --match /app/*", exitFailed, "no key of that moment matches")
+
+	need(exec.CommandContext(ctx, "sh", "-c", `cd "$1" && cp --parents "$2".* "$3"`, "sh", l.dir, name, earlier).Output())
+	l.undelete(ctx, nil, "--yes --match /app/* --url file://"+earlier, exitOK)
+	l.wantKeys(before)
 }
 
 // TestUndeleteNamesEncryptionKey has a Secret that Kubernetes has encrypted. Without that key, it can list no Secret.

@@ -17,8 +17,8 @@ func (a *app) bootstrapCommand() *cobra.Command {
 	var socket string
 	cmd := &cobra.Command{
 		Use:   "bootstrap --fresh",
-		Short: "Start a new, empty cluster: on static the first one, on AWS after the old one is lost",
-		Long: `On the platform static, no cluster starts on its own. Run 'quorumd bootstrap --fresh' once, on
+		Short: "Start a new, empty cluster on your own machines, or on AWS after the old one is lost",
+		Long: `On your own machines, no cluster starts on its own. Run 'quorumd bootstrap --fresh' once, on
 any node of the list. The agents of all nodes must respond and have the same list, and no node
 may have etcd data.
 
@@ -31,11 +31,11 @@ need its data. The agent replaces the old cluster's id in the group's tag quorum
 the nodes form a new, EMPTY cluster. If the agent finds a member or any data on a node of the
 group, it refuses the request.
 
-On both platforms, the agent also refuses if it finds other evidence of a cluster, such as a
+In both cases, the agent also refuses if it finds other evidence of a cluster, such as a
 backup, or if it cannot read the backup store. To ignore that, add --discard. No backup is deleted.
 
 To continue with a backup instead, run 'quorumd recover'. If you have only a snapshot file, or on
-the platform static, run 'quorumd restore FILE'.`,
+your own machines, run 'quorumd restore FILE'.`,
 		Example: `  quorumd bootstrap --fresh
   quorumd bootstrap --fresh --discard --yes`,
 		Args: cobra.NoArgs,

@@ -15,7 +15,7 @@ func (a *app) removeCommand() *cobra.Command {
 	var socket string
 	cmd := &cobra.Command{
 		Use:   "remove NAME",
-		Short: "Take a machine out of a cluster on the platform static",
+		Short: "Take a node out of a cluster on your own machines",
 		Long: `Remove the member of a node that you have taken from the list on all other nodes. Run the
 command on a node that stays. The machine can be lost, switched off, or still running. For a
 member that no agent has adopted, NAME is the member's name or id.

@@ -28,7 +28,7 @@ var (
 
 	KeysDeleted = warning("KeysDeleted", Lasting, deleted, "a client has deleted {count} of {count2} keys at once[, about {duration} ago]",
 		stepsIn("If that was a mistake, stop the client, and write the keys back", "KeysDeleted")).
-		explained("A few requests have deleted at least half of all keys, as a deletion of a prefix does. The warning ends when the keys are back, or after half an hour.", "If that was wanted, do nothing. Otherwise run `quorumd backup deletions`, which shows who has deleted what, and prints the command that writes the keys back. Without continuous backups, restore a backup (docs/runbook.md, Keys were deleted).")
+		explained("A few requests have deleted at least half of all keys, as a deletion of a prefix does. The warning ends when the keys are back, or after half an hour.", "If that was wanted, do nothing. Otherwise run `quorumd backup deletions`, which shows who has deleted what, and prints the command that writes the keys back. Without continuous backups, `quorumd backup undelete --latest --match PATTERN` writes them back from the newest snapshot (docs/runbook.md, Keys were deleted).")
 )
 
 const (
