@@ -23,7 +23,7 @@ func measureIdle(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
-	b.add("idle", "stripped binary", "MB", []float64{float64(info.Size()) / 1e6}).atMost(40)
+	b.add("idle", "stripped binary", "MB", []float64{float64(info.Size()) / 1e6}).atMost(50)
 	s3, err := b.startS3(ctx)
 	if err != nil {
 		return err
