@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/lifecycle"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // scope says to what IAM can restrict an action, for example to one Auto Scaling group.
@@ -24,7 +24,7 @@ const (
 	ownTag
 )
 
-// scopes returns the scope of each of [lifecycle.Permissions]. Source: AWS's service authorization
+// scopes returns the scope of each of [model.Permissions]. Source: AWS's service authorization
 // reference, "Actions, resources, and condition keys" for Amazon EC2 Auto Scaling and Amazon EC2.
 func scopes() map[string]scope {
 	return map[string]scope{
@@ -50,12 +50,12 @@ func scopes() map[string]scope {
 func rolePolicy(image config.Image, group, instances, region any, additional ...object) (object, error) {
 	actions := map[scope][]string{}
 	known := scopes()
-	for _, a := range lifecycle.Permissions() {
+	for _, a := range model.Permissions() {
 		s, ok := known[a]
 		if !ok {
 			return nil, fmt.Errorf("permission %s has no scope", a)
 		}
-		if a != lifecycle.TemplatePermission || image.ReadTemplate {
+		if a != model.TemplatePermission || image.ReadTemplate {
 			actions[s] = append(actions[s], a)
 		}
 	}
@@ -79,12 +79,12 @@ func rolePolicy(image config.Image, group, instances, region any, additional ...
 	tag := object{
 		{key: "Sid", value: "OneTagOfThisGroup"},
 		{key: "Effect", value: "Allow"}, {key: "Action", value: actions[oneTag]}, {key: "Resource", value: group},
-		{key: "Condition", value: onlyTag(lifecycle.ClusterTag)},
+		{key: "Condition", value: onlyTag(model.ClusterTagKey)},
 	}
 	own := object{
 		{key: "Sid", value: "OneTagOfThisInstance"},
 		{key: "Effect", value: "Allow"}, {key: "Action", value: actions[ownTag]}, {key: "Resource", value: instances},
-		{key: "Condition", value: append(onlyTag(lifecycle.MemberTag),
+		{key: "Condition", value: append(onlyTag(model.MemberTagKey),
 			pair{key: "StringLike", value: object{{key: "aws:userid", value: "*:" + changedInstance}},
 				note: "aws:userid ends in the id of the calling instance, so an instance can tag only itself."})},
 	}

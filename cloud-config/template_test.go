@@ -10,10 +10,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
-	"go.yaml.in/yaml/v3"
 
+	"github.com/quorumd/quorumd/agent/model"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
-	"github.com/quorumd/quorumd/lifecycle"
 )
 
 type policyDoc struct {
@@ -61,8 +60,8 @@ func TestPolicyIsMinimal(t *testing.T) {
 		}
 	}
 	slices.Sort(all)
-	if d := cmp.Diff(lifecycle.Permissions(), all); d != "" {
-		t.Errorf("the actions that the policy allows (-lifecycle.Permissions +policy):\n%s", d)
+	if d := cmp.Diff(model.Permissions(), all); d != "" {
+		t.Errorf("the actions that the policy allows (-model.Permissions +policy):\n%s", d)
 	}
 }
 

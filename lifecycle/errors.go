@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/aws/smithy-go"
+
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 var (
@@ -66,21 +68,7 @@ func ErrorKind(err error) string {
 
 // Permissions returns the IAM actions that [Client] needs by default, sorted. [Name]
 // and [Parameter] need further permissions.
-func Permissions() []string {
-	return []string{
-		"autoscaling:CompleteLifecycleAction",
-		"autoscaling:CreateOrUpdateTags",
-		"autoscaling:DeleteTags",
-		"autoscaling:DescribeAutoScalingGroups",
-		"autoscaling:DescribeAutoScalingInstances",
-		"autoscaling:DescribeLifecycleHooks",
-		"autoscaling:RecordLifecycleActionHeartbeat",
-		"ec2:CreateTags",
-		"ec2:DescribeImages",
-		"ec2:DescribeInstances",
-		TemplatePermission,
-	}
-}
+func Permissions() []string { return model.Permissions() }
 
 // These are the possible results of an API call or a metadata request. The clients pass them to
 // Observe.

@@ -20,7 +20,7 @@ import (
 const (
 	// ClusterTag is the key of the group's tag that contains the cluster's id, see
 	// [model.Group.TagValue].
-	ClusterTag = "quorumd:cluster-id"
+	ClusterTag = model.ClusterTagKey
 	// NameTag is the key of the tag that operators set on all groups of one cluster.
 	NameTag = "quorumd:cluster"
 

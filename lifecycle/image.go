@@ -16,7 +16,7 @@ import (
 )
 
 // TemplatePermission is the one of [Permissions] that only [Client.Template] needs.
-const TemplatePermission = "ec2:DescribeLaunchTemplateVersions"
+const TemplatePermission = model.TemplatePermission
 
 // Template reads the version of the launch template that the group uses for new instances, and the
 // image in this version. The result is zero if the group uses a launch configuration. If the

@@ -14,7 +14,7 @@ import (
 )
 
 // MemberTag is the key of the tag that each instance writes on itself, see [model.TaggedInstance].
-const MemberTag = "quorumd:member"
+const MemberTag = model.MemberTagKey
 
 // TagInstance writes the id of a cluster to the tag quorumd:member of this instance. It never tags
 // another instance. EC2 lists the new tag a few seconds later, so the caller must read the tag with

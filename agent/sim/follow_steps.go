@@ -8,7 +8,6 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/lifecycle"
 )
 
 // This file has what the operator of follow.go does for each command and each decision.
@@ -157,7 +156,7 @@ func (w *world) followWords(m *machine, s model.Summary, text string) bool {
 		m.terminate()
 		return true
 	}
-	if unknown, ok := w.listedIn(text, gone); ok && strings.Contains(text, lifecycle.ClusterTag) {
+	if unknown, ok := w.listedIn(text, gone); ok && strings.Contains(text, model.ClusterTagKey) {
 		w.logf("", "an operator removes %s from the group's tag", unknown)
 		w.awsFaultAt = w.now
 		for _, g := range w.groups {

@@ -71,6 +71,16 @@ func list(t *testing.T) map[string]pkg {
 
 func below(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }
 
+// TestWithoutEC2 checks that the first test of a rule or a template does not wait minutes for the client of EC2 to compile.
+func TestWithoutEC2(t *testing.T) {
+	all := list(t)
+	for name, want := range map[string]bool{"agent": false, "agent/sim": false, "cloud-config": false, "lifecycle": true} {
+		if got := slices.Contains(all[module+"/"+name].Deps, "github.com/aws/aws-sdk-go-v2/service/ec2"); got != want {
+			t.Errorf("%s needs the client of EC2: %t, want %t; agent/model has the names of tags and permissions", name, got, want)
+		}
+	}
+}
+
 // purePackages lists the standard packages that agent/policy and agent/core may import. Some of
 // their functions are still forbidden, for example time.Now (see impureCalls).
 var purePackages = []string{

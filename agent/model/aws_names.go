@@ -1,0 +1,28 @@
+package model
+
+// These names are here, and not in package lifecycle, so that their users need not compile the AWS SDK.
+const (
+	// ClusterTagKey is the key of the group's tag that contains the cluster's id, see [Group.TagValue].
+	ClusterTagKey = "quorumd:cluster-id"
+	// MemberTagKey is the key of the tag that each instance writes on itself, see [TaggedInstance].
+	MemberTagKey = "quorumd:member"
+	// TemplatePermission is the one of [Permissions] that reads the group's launch template.
+	TemplatePermission = "ec2:DescribeLaunchTemplateVersions"
+)
+
+// Permissions returns the IAM actions that an agent needs by default, sorted.
+func Permissions() []string {
+	return []string{
+		"autoscaling:CompleteLifecycleAction",
+		"autoscaling:CreateOrUpdateTags",
+		"autoscaling:DeleteTags",
+		"autoscaling:DescribeAutoScalingGroups",
+		"autoscaling:DescribeAutoScalingInstances",
+		"autoscaling:DescribeLifecycleHooks",
+		"autoscaling:RecordLifecycleActionHeartbeat",
+		"ec2:CreateTags",
+		"ec2:DescribeImages",
+		"ec2:DescribeInstances",
+		TemplatePermission,
+	}
+}
