@@ -13,15 +13,12 @@
 #
 # The other targets are the parts of the four runs. docs/testing.md describes them, and has the times.
 
-# All builds use the same flags, so that Go compiles no package twice. Compiling the AWS SDK alone
-# takes minutes. cgo is off, because only the race detector needs it.
-export GOFLAGS += -trimpath
+# All builds use the same flags, so that Go compiles no package twice. cgo is off, because only the
+# race detector needs it.
+export GOFLAGS := $(GOFLAGS) $(shell grep "^[-']" cmd/goflags)
 export CGO_ENABLED = 0
-# The tag grpcnotrace removes gRPC's tracing pages, which quorumd does not need. Because of their
-# templates, the linker would keep unused methods, and these would be a fifth of the binary. A flag
-# -tags replaces the one in GOFLAGS, so write $(TAGS),NAME to add a tag.
+# A flag -tags replaces the one in GOFLAGS, so write $(TAGS),NAME to add a tag.
 TAGS    := -tags=grpcnotrace
-export GOFLAGS += $(TAGS)
 # The tags of all long tests.
 ALL_TAGS := $(TAGS),e2e,faults,power,packages,robustness,systems,terraform
 

@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/quorumd/quorumd/test/kit/checkout"
@@ -50,11 +49,8 @@ func candidate(t *testing.T) build {
 	if *against != "" {
 		return buildCommit(t, *against)
 	}
-	return build{must(buildCheckout())(t), must(checkout.Root())(t)}
+	return build{must(checkout.Build(t.Context(), "./cmd/quorumd", os.Stderr))(t), must(checkout.Root())(t)}
 }
-
-// buildCheckout links quorumd only once, because that takes seconds.
-var buildCheckout = sync.OnceValues(func() (string, error) { return checkout.Build(context.Background(), "./cmd/quorumd", os.Stderr) })
 
 func buildCommit(t *testing.T, name string) build {
 	t.Helper()

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/quorumd/quorumd/test/kit/checkout"
 )
 
 // This file describes the exported Go names of a build, and compares them with the lines of names.txt.
@@ -32,7 +34,7 @@ var notOffered = regexp.MustCompile(`^(cmd|test|agent/sim)(/|$)|(^|/)internal(/|
 func (b build) goNames(t *testing.T) goNames {
 	t.Helper()
 	list := func(args ...string) []string {
-		env := []string{"CGO_ENABLED=0", "GOFLAGS=-trimpath -tags=grpcnotrace"}
+		env := must(checkout.GoEnv())(t)
 		return strings.FieldsFunc(must(output(t.Context(), b.source, env, "go", append([]string{"list"}, args...)...))(t), func(r rune) bool { return r == '\n' })
 	}
 	offered := slices.DeleteFunc(list("-find", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./..."), func(path string) bool {

@@ -29,7 +29,8 @@ command -v mksquashfs >/dev/null || { echo "release: mksquashfs is missing: apt-
 
 # Files in archives get the time of the commit, so that every build gives the same files.
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
-export SOURCE_DATE_EPOCH CGO_ENABLED=0 GOOS=linux
+GOFLAGS=$(grep -v '^#' cmd/goflags)
+export SOURCE_DATE_EPOCH GOFLAGS CGO_ENABLED=0 GOOS=linux
 revision=$(git rev-parse HEAD)
 umask 022
 out=$PWD/$dist/$version
@@ -40,11 +41,11 @@ mkdir -p "$out"
 
 # Build the tools for the architecture of this machine, because they run here.
 for tool in github.com/goreleaser/nfpm/v2/cmd/nfpm $sbom; do
-	(cd units/release/tools && GOFLAGS=-buildvcs=false go build -trimpath -o "$work/" "$tool")
+	(cd units/release/tools && go build -buildvcs=false -o "$work/" "$tool")
 done
 
 build() { # ARCHITECTURE FILE
-	GOARCH=$1 go build -trimpath -buildvcs=false -tags grpcnotrace \
+	GOARCH=$1 go build -buildvcs=false \
 		-ldflags "-s -w -X main.version=$version -X main.revision=$revision -X main.releaseURL=${releases:+$releases/$version/${2##*/}}" -o "$2" ./cmd/quorumd
 }
 

@@ -26,9 +26,12 @@ func Commit(ctx context.Context, name string) (binary, source string, err error)
 		return binary, source, nil
 	}
 	const script = `mkdir -p "$2"; git archive "$1" | tar -xC "$2"
-CGO_ENABLED=0 go -C "$2" build -trimpath -buildvcs=false -tags=grpcnotrace -ldflags="-s -w -X main.version=$1" -o bin/quorumd ./cmd/quorumd`
+go -C "$2" build -buildvcs=false -ldflags="-s -w -X main.version=$1" -o bin/quorumd ./cmd/quorumd`
 	cmd := exec.CommandContext(ctx, "sh", "-ec", script, "sh", name, source)
 	cmd.Dir = root
+	if cmd.Env, err = GoEnv(); err != nil {
+		return "", "", err
+	}
 	if text, err := cmd.CombinedOutput(); err != nil {
 		return "", "", fmt.Errorf("build %s: %w\n%s", name, err, text)
 	}

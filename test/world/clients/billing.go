@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+
+	"github.com/quorumd/quorumd/test/kit/checkout"
 )
 
 // connectHead makes a file of the function connect in docs/clients.md.
@@ -30,8 +32,11 @@ func (m *Machine) addBilling(ctx context.Context, p Page, root, temp string) err
 		return err
 	}
 	binary := filepath.Join(temp, "billing")
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags=-s -w", "-o", binary)
-	build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=0")
+	build := exec.CommandContext(ctx, "go", "build", "-ldflags=-s -w", "-o", binary)
+	build.Dir = root
+	if build.Env, err = checkout.GoEnv(); err != nil {
+		return err
+	}
 	for name, text := range map[string][]byte{"main.go": program, "connect.go": []byte(connectHead + p.Go)} {
 		path := filepath.Join(temp, name)
 		if err := os.WriteFile(path, text, 0o644); err != nil {

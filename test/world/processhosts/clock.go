@@ -36,13 +36,7 @@ func (b Binaries) WithClock(ctx context.Context, version, dir string) (Binaries,
 		return b, err
 	}
 	b.Etcd, b.clock = filepath.Join(dir, "etcd"), true
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-overlay", overlay, "-o", b.Etcd, "go.etcd.io/etcd/server/v3")
-	cmd.Dir = filepath.Join(root, "test/etcd", version)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if text, err := cmd.CombinedOutput(); err != nil {
-		return b, fmt.Errorf("build etcd with a changeable clock: %w\n%s", err, text)
-	}
-	return b, nil
+	return b, checkout.GoBuild(ctx, filepath.Join(root, "test/etcd", version), "-buildvcs=false", "-overlay", overlay, "-o", b.Etcd, "go.etcd.io/etcd/server/v3")
 }
 
 // clockOverlay writes changed files of Go's package time to the directory dir. It returns the path
