@@ -31,12 +31,11 @@ build() {
 	trap "rm -rf '$new'" EXIT
 	echo "building etcd $version, which takes a minute or two" >&2
 	rm -f "$out/key" # so that the next call repeats an interrupted build
-	local pair
-	for pair in etcd=server etcdctl=etcdctl etcdutl=etcdutl; do
-		(cd "$module" && CGO_ENABLED=0 GOFLAGS=-buildvcs=false go build -trimpath -ldflags='-s -w' \
-			-o "$new/${pair%%=*}" "go.etcd.io/etcd/${pair##*=}/v3")
-		mv -f "$new/${pair%%=*}" "$out/"
-	done
+	# With the flags of all other builds, Go reuses the packages that quorumd has, too.
+	CGO_ENABLED=0 GOFLAGS=$(grep -v '^#' "$here/../../cmd/goflags") go -C "$module" build -buildvcs=false \
+		-ldflags='-s -w' -o "$new/" go.etcd.io/etcd/{server,etcdctl,etcdutl}/v3
+	mv -f "$new/server" "$out/etcd"
+	mv -f "$new/etcdctl" "$new/etcdutl" "$out/"
 	echo "$key" >"$new/key"
 	mv -f "$new/key" "$out/key"
 }
