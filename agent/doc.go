@@ -131,6 +131,7 @@
 //	agent/nearest                    finds the word that a typo probably meant
 //	agent/sleep                      the pause of a loop that polls or retries
 //	agent/internal/packets           asks the kernel about delay, loss, the MTU and closed ports
+//	agent/internal/linux             the system calls that macOS lacks
 //	agent/internal/unblock           runs calls that hang together with a disk
 //	agent/internal/connlimit         limits the connections of an HTTP server
 package agent

@@ -2,11 +2,10 @@ package doctor
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/quorumd/quorumd/agent/internal/linux"
 )
 
 const (
@@ -21,11 +20,10 @@ const (
 // the 99th percentile. etcd needs one such write for each change. SyncTime writes to a file without
 // a name, so no file remains in the directory.
 func SyncTime(dir string) (time.Duration, error) {
-	fd, err := unix.Open(dir, unix.O_TMPFILE|unix.O_WRONLY|unix.O_CLOEXEC, 0o600)
+	f, err := linux.CreateUnnamed(dir)
 	if err != nil {
-		return 0, fmt.Errorf("create a temporary file in %s: %w", dir, err)
+		return 0, fmt.Errorf("create a temporary file: %w", err)
 	}
-	f := os.NewFile(uintptr(fd), dir)
 	defer f.Close()
 	took := make([]time.Duration, 0, syncs)
 	block := make([]byte, syncSize)
@@ -34,7 +32,7 @@ func SyncTime(dir string) (time.Duration, error) {
 		if _, err := f.Write(block); err != nil {
 			return 0, err
 		}
-		if err := unix.Fdatasync(fd); err != nil {
+		if err := linux.SyncData(f); err != nil {
 			return 0, fmt.Errorf("sync %s: %w", dir, err)
 		}
 		took = append(took, time.Since(at))

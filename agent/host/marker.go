@@ -12,8 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/quorumd/quorumd/agent/internal/linux"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -71,7 +70,7 @@ func (m Marker) Watch(ctx context.Context, report func(model.RebootSignal, error
 		m.Reread = 30 * time.Second
 	}
 	for ctx.Err() == nil {
-		events, stop, err := watchDir(filepath.Dir(m.Path))
+		events, stop, err := linux.WatchDir(filepath.Dir(m.Path))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			report(model.RebootSignal{}, fmt.Errorf("watch %s: %w", m.Path, err))
 			events = nil
@@ -105,60 +104,4 @@ func (m Marker) follow(ctx context.Context, events <-chan struct{}, report func(
 		}
 		report(m.Required())
 	}
-}
-
-// watchDir sends an event when a file in a directory is created, written, deleted or renamed. It
-// closes the channel when the directory itself is deleted or moved. The function stop ends the
-// watch.
-func watchDir(dir string) (events <-chan struct{}, stop func(), err error) {
-	stop = func() {}
-	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
-	if err != nil {
-		return nil, stop, fmt.Errorf("inotify: %w", err)
-	}
-	f := os.NewFile(uintptr(fd), "inotify") // the file is non-blocking, so that Close ends a running Read
-	const names = unix.IN_CREATE | unix.IN_CLOSE_WRITE | unix.IN_DELETE | unix.IN_MOVED_FROM | unix.IN_MOVED_TO
-	if _, err := unix.InotifyAddWatch(fd, dir, names|unix.IN_DELETE_SELF|unix.IN_MOVE_SELF|unix.IN_ONLYDIR); err != nil {
-		return nil, stop, errors.Join(fmt.Errorf("inotify %s: %w", dir, err), f.Close())
-	}
-	ch, ended := make(chan struct{}, 1), make(chan struct{})
-	go func() {
-		defer close(ended)
-		defer close(ch)
-		buf := make([]byte, 64<<10)
-		for {
-			n, err := f.Read(buf)
-			if err != nil {
-				return
-			}
-			select {
-			case ch <- struct{}{}:
-			default:
-			}
-			if watchEnded(buf[:n]) {
-				return
-			}
-		}
-	}()
-	return ch, func() {
-		_ = f.Close() // ignore the error, because nothing was written
-		<-ended
-	}, nil
-}
-
-// watchEnded reports whether an event in buf shows that the directory itself was deleted or moved,
-// so that the watch has ended.
-func watchEnded(buf []byte) bool {
-	for len(buf) >= unix.SizeofInotifyEvent {
-		mask := nativeUint32(buf[4:])
-		if mask&(unix.IN_IGNORED|unix.IN_MOVE_SELF|unix.IN_UNMOUNT) != 0 {
-			return true
-		}
-		size := unix.SizeofInotifyEvent + int(nativeUint32(buf[12:]))
-		if size > len(buf) {
-			return true // invalid event
-		}
-		buf = buf[size:]
-	}
-	return false
 }

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"golang.org/x/sys/unix"
+	"github.com/quorumd/quorumd/agent/internal/linux"
 )
 
 // maxInterpreterLine is how many bytes of a script Linux reads to find its interpreter.
@@ -42,8 +42,7 @@ func isExecutableUnderNoexec(path string) bool {
 		return false
 	}
 	info, err := os.Stat(path)
-	var fs unix.Statfs_t
-	return err == nil && isExecutable(info) && unix.Statfs(path, &fs) == nil && fs.Flags&unix.ST_NOEXEC != 0
+	return err == nil && isExecutable(info) && linux.IsNoexec(path)
 }
 
 func isExecutable(info os.FileInfo) bool {

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/quorumd/quorumd/agent/durable"
+	"github.com/quorumd/quorumd/agent/internal/linux"
 )
 
 const commandLockFile = "command-lock"
@@ -31,9 +32,8 @@ func (s Store) LockCommands() (*Lock, error) {
 	}
 	l := &Lock{f}
 	// Unlike a lock of flock, this kind can be tested without taking it. So a status never makes a command fail.
-	try := func() error { return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}) }
 	until := time.Now().Add(savesWithin)
-	for err = try(); errors.Is(err, unix.EAGAIN) && time.Now().Before(until); err = try() {
+	for err = linux.TryLock(f); errors.Is(err, unix.EAGAIN) && time.Now().Before(until); err = linux.TryLock(f) {
 		time.Sleep(savesWithin / 50)
 	}
 	switch {
@@ -54,8 +54,7 @@ func (s Store) RunningCommand() string {
 		return ""
 	}
 	defer f.Close() // ignore the error, because the file was only read
-	held := unix.Flock_t{Type: unix.F_WRLCK}
-	if err := unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &held); err != nil || held.Type == unix.F_UNLCK {
+	if !linux.IsLocked(f) {
 		return ""
 	}
 	return (&Lock{f}).owner()

@@ -19,9 +19,8 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/quorumd/quorumd/agent/internal/kubelet"
+	"github.com/quorumd/quorumd/agent/internal/linux"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/sleep"
 )
@@ -216,7 +215,7 @@ func fileSystemOf(dir string) (fileSystem, error) {
 	if err == nil {
 		err = syscall.Statfs(dir, &s)
 	}
-	return fileSystem{uint64(file.Dev), uint32(s.Type) == unix.BTRFS_SUPER_MAGIC, int64(s.Blocks) * int64(s.Bsize), int64(s.Bavail) * int64(s.Bsize),
+	return fileSystem{uint64(file.Dev), uint32(s.Type) == linux.Btrfs, int64(s.Blocks) * int64(s.Bsize), int64(s.Bavail) * int64(s.Bsize),
 		int64(s.Files), int64(s.Ffree)}, err
 }
 

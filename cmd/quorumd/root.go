@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"runtime"
 
 	"github.com/spf13/cobra"
 
@@ -19,17 +20,23 @@ type app struct {
 	parsed bool
 	// warned is set after the warning about an invalid configuration was printed.
 	warned bool
+	// system is Go's name for the operating system, and args is the command line.
+	system string
+	args   []string
 }
 
 // run runs one command line and returns its exit code.
 func run(ctx context.Context, args, environ []string, u *ui) int {
-	a := &app{ui: u, environ: environ}
-	root := a.root()
-	root.SetArgs(args)
+	return (&app{ui: u, environ: environ, system: runtime.GOOS, args: args}).run(ctx)
+}
+
+func (a *app) run(ctx context.Context) int {
+	root, u := a.root(), a.ui
+	root.SetArgs(a.args)
 	root.SetIn(u.in)
 	root.SetOut(u.out)
 	root.SetErr(u.err)
-	cmd, err := findCommand(root, args)
+	cmd, err := findCommand(root, a.args)
 	if err == nil {
 		cmd, err = root.ExecuteContextC(ctx)
 	}
@@ -87,8 +94,9 @@ Exit codes:
 		Version:       describeBuild(thisBuild()),
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		PersistentPreRun: func(*cobra.Command, []string) {
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			a.parsed = true
+			return a.checkSystem(cmd)
 		},
 	}
 	root.PersistentFlags().StringVar(&a.configPath, "config", "",

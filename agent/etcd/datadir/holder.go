@@ -18,7 +18,7 @@ func Holder(dir string) (pid int) {
 		return 0
 	}
 	locks, _ := os.ReadFile("/proc/locks") // without it, no holder is known
-	return holderIn(string(locks), fmt.Sprintf("%02x:%02x", unix.Major(db.Dev), unix.Minor(db.Dev)), db.Ino)
+	return holderIn(string(locks), fmt.Sprintf("%02x:%02x", unix.Major(uint64(db.Dev)), unix.Minor(uint64(db.Dev))), db.Ino)
 }
 
 // holderIn reads lines such as "1: FLOCK ADVISORY WRITE 812 fe:01:5678 0 EOF". It prefers the given device, but

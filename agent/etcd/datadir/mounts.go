@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"golang.org/x/sys/unix"
+	"github.com/quorumd/quorumd/agent/internal/linux"
 )
 
 // maxLinks is how many symbolic links Linux follows in one path.
@@ -153,9 +153,8 @@ func (m mount) repeats(parent mount) bool {
 // that, because it also lists hidden mounts. statx(2) returns the id only since Linux 5.8, so
 // mountID otherwise reads it from /proc.
 func mountID(path string) (string, error) {
-	var st unix.Statx_t
-	if err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_MNT_ID, &st); err == nil && st.Mask&unix.STATX_MNT_ID != 0 {
-		return strconv.FormatUint(st.Mnt_id, 10), nil
+	if id, known := linux.MountID(path); known {
+		return strconv.FormatUint(id, 10), nil
 	}
 	f, err := os.Open(path)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/quorumd/quorumd/agent/internal/linux"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -65,16 +66,16 @@ func checkDisk(dir string) (c DiskCheck) {
 
 // syncOnce writes about as much as etcd does for one change, and returns the time of the sync.
 func syncOnce(dir string) (time.Duration, error) {
-	fd, err := unix.Open(dir, unix.O_TMPFILE|unix.O_WRONLY|unix.O_CLOEXEC, 0o600)
+	f, err := linux.CreateUnnamed(dir)
 	if err != nil {
 		return 0, err
 	}
-	defer unix.Close(fd)
-	if _, err := unix.Write(fd, make([]byte, 2048)); err != nil {
+	defer f.Close()
+	if _, err := f.Write(make([]byte, 2048)); err != nil {
 		return 0, err
 	}
 	began := time.Now()
-	err = unix.Fdatasync(fd)
+	err = linux.SyncData(f)
 	return time.Since(began), err
 }
 

@@ -23,6 +23,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/internal/linux"
 )
 
 // copyName is the name of the complete copy, for the moment before its rename.
@@ -48,7 +49,7 @@ func Prepare(dataDir string) (*Copy, error) {
 	if err := checkReplaceable(db); err != nil {
 		return nil, err
 	}
-	file, err := os.OpenFile(filepath.Dir(db.Name()), os.O_RDWR|unix.O_TMPFILE, 0o600)
+	file, err := linux.CreateUnnamed(filepath.Dir(db.Name()))
 	if err != nil {
 		return nil, durable.ExplainReadOnly(err, dataDir)
 	}

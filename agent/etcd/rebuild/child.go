@@ -15,6 +15,7 @@ import (
 	"syscall"
 
 	"github.com/quorumd/quorumd/agent/etcd/internal/child"
+	"github.com/quorumd/quorumd/agent/internal/linux"
 	"github.com/quorumd/quorumd/agent/internal/logentry"
 )
 
@@ -35,7 +36,7 @@ func BuildInChild(ctx context.Context, j Job, report func(string)) error {
 }
 
 func (j childJob) runChild(ctx context.Context, report func(string)) error {
-	// The kernel sends Pdeathsig when the thread that has started the child ends.
+	// The kernel kills the child when the thread that has started it ends.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	job, err := json.Marshal(j)
@@ -43,7 +44,7 @@ func (j childJob) runChild(ctx context.Context, report func(string)) error {
 		return err
 	}
 	cmd := childCommand(ctx, "25")
-	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL // the locks of a killed caller no longer protect the data
+	linux.KillWithParent(cmd.SysProcAttr) // the locks of a killed caller no longer protect the data
 	cmd.Stdin = bytes.NewReader(job)
 	out, err := cmd.StdoutPipe()
 	if err != nil {

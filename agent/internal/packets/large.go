@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/quorumd/quorumd/agent/internal/linux"
 )
 
 const (
@@ -69,6 +71,6 @@ func losesRequest(conn *net.TCPConn) bool {
 	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		return false // each response shows that the request has arrived, also a refusal
 	}
-	unacknowledged, err := control(conn, func(fd int) (int, error) { return unix.IoctlGetInt(fd, unix.SIOCOUTQ) })
+	unacknowledged, err := control(conn, linux.Unacknowledged)
 	return err == nil && unacknowledged == len(request)
 }

@@ -9,8 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/quorumd/quorumd/agent/internal/linux"
 	"github.com/quorumd/quorumd/agent/internal/vitals"
 )
 
@@ -69,14 +68,11 @@ func (c *meteredConn) Close() error {
 
 // addTo returns the totals with those of this connection. After an error, they stay the same.
 func (c *meteredConn) addTo(p vitals.Path) vitals.Path {
-	info, err := control(c.TCPConn, func(fd int) (*unix.TCPInfo, error) {
-		return unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
-	})
+	info, err := control(c.TCPConn, linux.PacketsOf)
 	if err != nil {
 		return p
 	}
-	return vitals.Path{Sent: p.Sent + uint64(info.Data_segs_out), Resent: p.Resent + uint64(info.Total_retrans),
-		RoundTrip: time.Duration(info.Rtt) * time.Microsecond}
+	return vitals.Path{Sent: p.Sent + info.Sent, Resent: p.Resent + info.Resent, RoundTrip: info.RoundTrip}
 }
 
 // Paths returns the totals of each address.

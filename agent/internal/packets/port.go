@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/quorumd/quorumd/agent/internal/linux"
 )
 
 // acceptWithin gives the kernel time for at least two attempts.
@@ -39,7 +41,7 @@ func IsClosed(ctx context.Context, address string) bool {
 // leaveHalfOpen makes the kernel delay the last packet of the handshake by 200 ms, and send a reset on closing.
 func leaveHalfOpen(_, _ string, conn syscall.RawConn) error {
 	return conn.Control(func(fd uintptr) { // the check also works without these options
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0)
+		_ = linux.DelayAcks(int(fd))
 		_ = unix.SetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
 	})
 }

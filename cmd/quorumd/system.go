@@ -1,0 +1,51 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/shell"
+)
+
+// withoutNode lists the commands that also work on other systems than Linux. A command with flags in this list
+// needs one of them there. All other commands need a node, and so does each new one until it is listed.
+var withoutNode = map[string][]string{
+	"init":         nil,
+	"cloud-config": nil,
+	"config":       nil,
+	"config check": nil,
+	"ca replace":   nil,
+	"ca forget":    nil,
+	"certificate":  {"ca", "parameter"},
+	"status":       {"endpoint"},
+	healthName:     {"endpoint"},
+	"docs":         nil,
+	"explain":      nil,
+	"manual":       nil,
+	"version":      nil,
+	"help":         nil,
+
+	"completion bash":         nil,
+	"completion fish":         nil,
+	"completion powershell":   nil,
+	"completion zsh":          nil,
+	cobra.ShellCompRequestCmd: nil,
+}
+
+// checkSystem refuses a command that needs a node, if this computer cannot be one.
+func (a *app) checkSystem(cmd *cobra.Command) error {
+	flags, isListed := withoutNode[strings.TrimPrefix(cmd.CommandPath(), "quorumd ")]
+	isSet := func(flag string) bool { return cmd.Flag(flag).Value.String() != "" }
+	worksAnywhere := isListed && (flags == nil || slices.ContainsFunc(flags, isSet))
+	if a.system == "linux" || worksAnywhere {
+		return nil
+	}
+	instead := ""
+	if isListed {
+		instead = "add --" + strings.Join(flags, " or --") + ", or "
+	}
+	return mistake("this command needs a node, and this computer does not run Linux: %slog in to a node, and run: %s",
+		instead, shell.Command("sudo quorumd", a.args...))
+}
