@@ -186,7 +186,7 @@ func (a *app) editCA(ctx context.Context, place caPlace, change func(issuer.Edit
 	if edit, err = change(issuer.File(place.file)); err != nil || place.dir == "" {
 		return edit, "", err
 	}
-	if script, err = (deployment.Command{SayWarningsOf: a.sayWarningsOf, OwnSum: ownSum}).UpdateCA(ctx, place.dir); err != nil {
+	if script, err = (deployment.Command{SayWarningsOf: a.sayWarningsOf}).UpdateCA(ctx, place.dir); err != nil {
 		return edit, "", fmt.Errorf("%s has changed, but the files for the machines have not: %w; correct that, and write them with 'quorumd init NAME --update'", place.file, err)
 	}
 	return edit, script, nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -36,11 +37,18 @@ the current image of the system. The subnets must reach the APIs of AWS, etcd's 
 and the update servers of the system, for example through a NAT gateway. init refuses what
 cannot work, and warns if it cannot be sure.
 
+The agent's binary decides the architecture of the nodes, and init prints it. For arm64, run
+'GOARCH=arm64 make build', and add --binary bin/quorumd-linux-arm64. A cluster in AWS cannot
+change its architecture later.
+
 To change the cluster later, edit quorumd.yaml in the directory or choose other flags, run
 init with --update, and deploy again. An update keeps each setting that you do not name.`
 
+// executable is a variable, so that tests can play a program for another system.
+var executable = os.Executable
+
 func (a *app) initCommand() *cobra.Command {
-	var o deployment.Options
+	o := deployment.Options{Executable: executable}
 	format := &choice{string(cloudconfig.Terraform), names([]cloudconfig.Format{cloudconfig.Terraform, cloudconfig.CloudFormation})}
 	system := &choice{string(cloudconfig.SystemFlatcar), []string{string(cloudconfig.SystemFlatcar), string(cloudconfig.SystemFCOS)}}
 	cmd := &cobra.Command{
@@ -80,7 +88,7 @@ func (a *app) initCommand() *cobra.Command {
 	flags.IntVar(&d.DiskGiB, "disk-size", 50, "GiB of each instance's encrypted gp3 volume")
 	flags.BoolVar(&d.SessionManager, "session-manager", false, "let operators log in with Session Manager (default: on for flatcar)")
 	flags.StringVar(&d.KeyPair, "key-pair", "", "name of an EC2 key pair for SSH (required for fcos)")
-	flags.StringVar(&o.Binary, "binary", "", "file of the agent's binary, which the deployment uploads (default: this binary)")
+	flags.StringVar(&o.Binary, "binary", "", "file of the agent's binary, which the deployment uploads (default: this binary; on macOS, quorumd-linux-amd64 next to it)")
 	flags.StringVar(&d.BinaryURL, "binary-url", "", "URL of the agent's binary (https, http or s3), instead of an upload")
 	flags.StringVar(&d.BinarySHA256, "binary-sha256", "", "SHA-256 of the file at --binary-url")
 	flags.StringVar(&d.EtcdVersion, "etcd-version", "", "version of etcd (default "+cloudconfig.DefaultEtcdVersion+")")
@@ -104,7 +112,7 @@ func (a *app) initCommand() *cobra.Command {
 
 func (a *app) runInit(ctx context.Context, o deployment.Options) error {
 	say := func(format string, args ...any) { a.ui.say("%s", clean(fmt.Sprintf(format, args...))) }
-	err := deployment.Command{Out: a.ui.out, Say: say, SayWarningsOf: a.sayWarningsOf, OwnSum: ownSum}.Run(ctx, o)
+	err := deployment.Command{Out: a.ui.out, Say: say, SayWarningsOf: a.sayWarningsOf}.Run(ctx, o)
 	if errors.As(err, new(deployment.UsageError)) {
 		return usageError{err}
 	}

@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
-	testscript.Main(m, map[string]func(){"quorumd": main})
+	testscript.Main(m, map[string]func(){"quorumd": mainAsSelf})
 }
 
 // TestScripts runs the command line. The scripts can use these additional commands:
@@ -54,6 +54,7 @@ func TestMain(m *testing.M) {
 //	aws PARAMETER                serve an emulated AWS with a CA in PARAMETER, and set the variables
 //	                             for it and for the metadata of an instance
 //	subject PAIR CA              print the subject of a client's certificate, which CA must accept
+//	program FILE KIND            write a binary for quorumd init, which takes the file $SELF for itself
 //
 // STATUS is a JSON file in which $VARIABLES are replaced. If the file has no decision.time, the
 // current time is used.
@@ -76,6 +77,7 @@ func TestScripts(t *testing.T) {
 			"node":      fakeNode,
 			"aws":       fakeAWS,
 			"subject":   subject,
+			"program":   writeProgram,
 		},
 	})
 }

@@ -82,7 +82,7 @@ func (a account) complete(ctx context.Context, d *cloudconfig.Deployment, b agen
 	if err := a.chooseImage(ctx, d, b); err != nil {
 		return err
 	}
-	d.InstanceType = cmp.Or(d.InstanceType, map[string]string{"x86_64": "m7i.large", "arm64": "m7g.large"}[d.Architecture])
+	d.InstanceType = cmp.Or(d.InstanceType, defaultInstanceTypes[architecture(d.Architecture)])
 	if err := a.checkInstances(ctx, *d); err != nil {
 		return err
 	}

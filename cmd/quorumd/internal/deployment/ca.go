@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"path/filepath"
 
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
@@ -29,5 +30,5 @@ func (c Command) UpdateCA(ctx context.Context, dir string) (command string, err 
 		return "", err
 	}
 	c.Out, c.Say = io.Discard, func(string, ...any) {} // the next steps are others than after init --update
-	return scriptCommand(dir), c.update(ctx, Options{Given: cloudconfig.Deployment{Name: d.Name}, Dir: dir, Update: true})
+	return scriptCommand(dir), c.update(ctx, Options{Given: cloudconfig.Deployment{Name: d.Name}, Dir: dir, Update: true, Executable: os.Executable})
 }

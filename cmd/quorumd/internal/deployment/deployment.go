@@ -24,8 +24,6 @@ type Command struct {
 	Say func(format string, args ...any)
 	// SayWarningsOf prints the warnings about a configuration.
 	SayWarningsOf func(file string, data []byte)
-	// OwnSum returns the SHA-256 of this binary.
-	OwnSum func() (string, error)
 }
 
 // UsageError is a mistake of the operator, which the same command would repeat.
@@ -86,7 +84,7 @@ func (c Command) create(ctx context.Context, o Options) error {
 	if err := createDirectory(o.Dir, 0o755, append(files, cloudconfig.File{Name: cloudconfig.ConfigFile, Mode: 0o644, Content: configuration})); err != nil {
 		return err
 	}
-	return c.sayNextSteps(d, o.Dir)
+	return c.sayNextSteps(d, b, o.Dir)
 }
 
 // update writes the templates of an existing directory again. It keeps quorumd.yaml.
@@ -115,6 +113,7 @@ func (c Command) update(ctx context.Context, o Options) error {
 	}
 	source := filepath.Join(o.Dir, cloudconfig.ConfigFile)
 	c.SayWarningsOf(source, configuration)
+	c.warnOfBinary(o.Dir, b)
 	if d.Machines != nil {
 		err = c.updateOnMachines(ctx, o.Dir, saved, d, cloudconfig.MachineInput{Config: configuration, Source: source, Binary: b.content}, b)
 	} else {
@@ -126,13 +125,13 @@ func (c Command) update(ctx context.Context, o Options) error {
 	if warning != "" {
 		c.Say("%s", warning)
 	}
-	if own, err := c.OwnSum(); err == nil && own != d.BinarySHA256 && d.BinarySHA256 == saved.BinarySHA256 {
+	if d.BinarySHA256 == saved.BinarySHA256 && !o.isOwnBuild(d.BinarySHA256) {
 		c.Say("The nodes keep their binary, which differs from this one. To upgrade them, add --binary FILE.")
 	}
 	if d.Machines != nil {
-		return c.sayMachineUpdate(saved, d, o.Dir)
+		return c.sayMachineUpdate(saved, d, b, o.Dir)
 	}
-	return c.sayNextSteps(d, o.Dir)
+	return c.sayNextSteps(d, b, o.Dir)
 }
 
 // updateInAWS writes the templates again. It checks the account only for a flag that has changed.
@@ -177,8 +176,9 @@ func (c Command) warnOfBucketPolicy(dir string, d cloudconfig.Deployment) {
 }
 
 // sayNextSteps describes the deployment, and prints the commands that deploy it.
-func (c Command) sayNextSteps(d cloudconfig.Deployment, dir string) error {
+func (c Command) sayNextSteps(d cloudconfig.Deployment, b agentBinary, dir string) error {
 	c.Say("Wrote %s: %d members on %s with %s, in account %s and region %s.", dir, d.Size, d.InstanceType, d.System, d.Account, d.Region)
+	c.sayArchitecture(d, b)
 	c.Say("Clients connect to %s with TLS. The backups go to the bucket %s.", d.DNSName, d.Bucket())
 	c.Say("To deploy it, you need the AWS CLI. Run:")
 	if !filepath.IsAbs(dir) {

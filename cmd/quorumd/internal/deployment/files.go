@@ -1,8 +1,6 @@
 package deployment
 
 import (
-	"crypto/sha256"
-	"debug/buildinfo"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 
@@ -43,55 +40,6 @@ func versionOf(d cloudconfig.Deployment) int {
 		return machinesVersion
 	}
 	return awsVersion
-}
-
-// architectures contains EC2's name for each of Go's architectures.
-var architectures = map[string]string{"amd64": "x86_64", "arm64": "arm64"}
-
-// agentBinary is the binary that a deployment uploads. It is empty if the binary comes from a URL.
-type agentBinary struct {
-	path, sum string
-	// architecture is EC2's name, such as x86_64.
-	architecture string
-	content      []byte
-}
-
-// readAgentBinary reads a binary of quorumd for Linux. An empty path means this binary.
-func readAgentBinary(path string) (b agentBinary, err error) {
-	if path == "" {
-		if path, err = os.Executable(); err != nil {
-			return b, fmt.Errorf("find this binary: %w; name it with --binary FILE", err)
-		}
-	}
-	info, err := buildinfo.ReadFile(path)
-	if err != nil {
-		return b, fmt.Errorf("read the agent's binary %s: %w", path, err)
-	}
-	if !strings.HasPrefix(filepath.Base(info.Path), "quorumd") || strings.HasSuffix(info.Path, "-demo") {
-		return b, fmt.Errorf("%s is not quorumd, but the program %s", path, info.Path)
-	}
-	settings := map[string]string{}
-	for _, s := range info.Settings {
-		settings[s.Key] = s.Value
-	}
-	b = agentBinary{path: path, architecture: architectures[settings["GOARCH"]]}
-	if settings["GOOS"] != "linux" || b.architecture == "" {
-		return b, fmt.Errorf("%s is for %s/%s, but the machines need linux/amd64 or linux/arm64: name such a binary with --binary FILE", path, settings["GOOS"], settings["GOARCH"])
-	}
-	if b.content, err = os.ReadFile(path); err != nil {
-		return b, fmt.Errorf("read the agent's binary: %w", err)
-	}
-	b.sum = fmt.Sprintf("%x", sha256.Sum256(b.content))
-	return b, nil
-}
-
-// checkRunsOn returns an error if the binary does not run on this architecture. what names the image
-// or the instance type that has it.
-func (b agentBinary) checkRunsOn(architecture, what string) error {
-	if b.architecture == "" || b.architecture == architecture {
-		return nil
-	}
-	return fmt.Errorf("%s is for %s, but the binary %s is for %s: name a binary for %[2]s with --binary FILE", what, architecture, b.path, b.architecture)
 }
 
 // deploymentFiles returns all files of the directory except quorumd.yaml. deploymentFile is the first

@@ -54,7 +54,7 @@ func (a account) findImage(ctx context.Context, d cloudconfig.Deployment, b agen
 		}
 		return out.Images[0], nil
 	}
-	architecture := cmp.Or(b.architecture, "x86_64")
+	architecture := string(cmp.Or(b.architecture, x86))
 	if d.InstanceType != "" {
 		if architecture, err = a.architectureOf(ctx, d.InstanceType); err != nil {
 			return none, err

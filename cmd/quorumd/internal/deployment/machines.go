@@ -65,7 +65,7 @@ func (c Command) createOnMachines(o Options) error {
 	if err := createDirectory(o.Dir, 0o700, files); err != nil {
 		return err
 	}
-	c.sayMachines(d, o.Dir)
+	c.sayMachines(d, b, o.Dir)
 	c.Say("The cluster has TLS. Each user that can read this directory can get access to etcd, so keep it secret.")
 	c.Say("Each machine keeps only the backups that it makes, until you give all machines one store (docs/machines.md).")
 	if len(d.Machines.SSHKeys) == 0 {
@@ -101,8 +101,8 @@ func (c Command) updateOnMachines(ctx context.Context, dir string, saved, d clou
 }
 
 // sayMachineUpdate prints how the machines get an update.
-func (c Command) sayMachineUpdate(saved, d cloudconfig.Deployment, dir string) error {
-	c.sayMachines(d, dir)
+func (c Command) sayMachineUpdate(saved, d cloudconfig.Deployment, b agentBinary, dir string) error {
+	c.sayMachines(d, b, dir)
 	gone, joins := without(saved.Machines.Names(), d.Machines.Names()), ", which joins on its own"
 	switch names := strings.Join(gone, ", "); {
 	case 2*len(gone) >= len(saved.Machines.Nodes):
@@ -118,9 +118,10 @@ func (c Command) sayMachineUpdate(saved, d cloudconfig.Deployment, dir string) e
 	return err
 }
 
-func (c Command) sayMachines(d cloudconfig.Deployment, dir string) {
+func (c Command) sayMachines(d cloudconfig.Deployment, b agentBinary, dir string) {
 	names := d.Machines.Names()
 	c.Say("Wrote %s for the machines %s.", dir, strings.Join(names, ", "))
+	c.sayArchitecture(d, b)
 	if n := len(names); n < 3 {
 		c.Say("With fewer than three members, etcd stops whenever one machine fails or reboots.")
 	} else if n%2 == 0 {

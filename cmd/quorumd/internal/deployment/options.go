@@ -21,6 +21,8 @@ type Options struct {
 	SSHKeyFile string
 	// Changed contains the names of the flags on the command line.
 	Changed []string
+	// Executable returns the path of this program.
+	Executable func() (string, error)
 }
 
 func (o Options) has(flag string) bool { return slices.Contains(o.Changed, flag) }
@@ -90,7 +92,7 @@ func (o Options) applyTo(d cloudconfig.Deployment) (cloudconfig.Deployment, erro
 // newBinary returns the binary of a new deployment, and sets its checksum in d.
 func (o Options) newBinary(d *cloudconfig.Deployment) (b agentBinary, err error) {
 	if d.BinaryURL == "" {
-		b, err = readAgentBinary(o.Binary)
+		b, err = o.chosenBinary()
 		d.BinarySHA256 = b.sum
 	}
 	return b, err
@@ -109,7 +111,7 @@ func (o Options) updatedBinary(d *cloudconfig.Deployment) (agentBinary, error) {
 		}
 		return b, nil
 	}
-	b, err := readAgentBinary(o.Binary)
+	b, err := o.chosenBinary()
 	if err != nil {
 		return b, err
 	}
