@@ -61,9 +61,42 @@ REPORT  ?= bin/faults.md
 
 all: build
 
-# Builds one static binary.
-build:
-	$(GO) build -ldflags '$(LDFLAGS)' -o bin/quorumd ./cmd/quorumd
+# The kind of this computer, such as darwin-arm64. On a Mac, make has version 3.81.
+COMPUTER := $(shell $(GO) env GOHOSTOS)-$(shell $(GO) env GOHOSTARCH)
+os_of     = $(word 1,$(subst -, ,$(1)))
+arch_of   = $(word 2,$(subst -, ,$(1)))
+build_for = GOOS=$(call os_of,$(1)) GOARCH=$(call arch_of,$(1)) $(GO) build -ldflags '$(LDFLAGS)' -o $@ ./cmd/quorumd
+
+not_linux := $(filter-out linux,$(call os_of,$(COMPUTER)))
+refused   := $(if $(not_linux),$(filter-out all build bin/% clean fmt macos-check,$(MAKECMDGOALS)))
+ifneq ($(refused),)
+$(error make $(refused) needs Linux: run it in a virtual machine. To create a cluster from this computer, run make build)
+endif
+
+# Builds static binaries. bin/quorumd is always for this computer, and a Mac also needs one for the nodes. GOARCH or GOOS
+# asks for a file with its own name: GOARCH=arm64 make build writes bin/quorumd-linux-arm64.
+asked_arch := $(or $(GOARCH),$(call arch_of,$(COMPUTER)))
+ifeq ($(or $(GOOS),$(call os_of,$(COMPUTER)))-$(asked_arch),$(COMPUTER))
+build: bin/quorumd $(if $(not_linux),bin/quorumd-linux-amd64)
+endif
+build: $(if $(GOOS)$(GOARCH),bin/quorumd-$(or $(GOOS),linux)-$(asked_arch))
+
+# Only Go knows whether a binary is up to date.
+.PHONY: always
+bin/quorumd: always
+	$(call build_for,$(COMPUTER))
+bin/quorumd-%: always
+	$(call build_for,$*)
+
+# Compiles for macOS. No test runs there.
+.PHONY: macos-check
+macos-check: bin/quorumd-darwin-amd64 bin/quorumd-darwin-arm64
+
+# Runs the agent for arm64 in an emulator, through a join, a backup and a leave.
+.PHONY: arm64-check
+arm64-check: bin/quorumd-linux-arm64 etcd
+	qemu=$$(test/tools/qemu-arm64.sh) && \
+	$(TEST) $(TAGS),faults,systems -vet=off -count=1 -timeout 60m -v -run '^TestArm64$$' ./test/faults -qemu "$$qemu" -quorumd $(abspath $<)
 
 # Compiles all packages and their tests, and builds etcd.
 compile: etcds

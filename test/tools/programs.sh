@@ -5,7 +5,7 @@
 #   PATH=$(test/tools/programs.sh):$PATH make test
 #
 #   test/tools/programs.sh        install all programs
-#   test/tools/programs.sh gate   omit Chromium, cfn-lint and the AWS CLI, which take longest to install
+#   test/tools/programs.sh gate   omit Chromium, QEMU, cfn-lint and the AWS CLI, which take longest to install
 #
 # Debian's packages are installed on the machine, which needs root. Everything else goes into these
 # directories of .cache, which can be links: cloud-init, lab, moto, programs, promtool.
@@ -28,7 +28,7 @@ exec >&2
 needs="gcc:gcc /usr/include/stdlib.h:libc6-dev
        bzip2:bzip2 gzip:gzip pzstd:zstd tar:tar xz:xz-utils zip:zip zstd:zstd
        busctl:systemd journalctl:systemd systemd-analyze:systemd
-       curl:curl openssl:openssl git:git groff:groff-base make:make strace:strace
+       curl:curl openssl:openssl git:git groff:groff-base make:make shasum:perl strace:strace
        /usr/bin/python3:python3" # runs cloud-init
 if $all; then needs+=" chromium:chromium"; fi
 
@@ -83,6 +83,7 @@ trap wait EXIT
 
 from_debian
 command -v promtool >/dev/null || test/tools/promtool/prepare.sh || fail "promtool from Debian's package prometheus"
+if $all; then test/tools/qemu-arm64.sh >/dev/null || fail "the emulator from Debian's package qemu-user-static"; fi
 test/tools/cloudinit/prepare.sh >/dev/null || fail "cloud-init from Debian's packages"
 if [ "$(id -u)" = 0 ]; then
 	test/world/systemdlab/prepare.sh || fail "the lab's programs or the file system of its hosts"

@@ -85,16 +85,16 @@ func gatePlan() plan {
 func checkPlan() plan {
 	return plan{
 		name:   check,
-		builds: []part{{name: "fmt"}, {name: "size"}, {name: "compile"}, {name: "fleet-programs"}},
+		builds: []part{{name: "fmt"}, {name: "size"}, {name: "compile"}, {name: "fleet-programs"}, {name: "arm64-agent", target: "bin/quorumd-linux-arm64"}},
 		phases: [][]part{
 			// Linux shares the processors among sessions. All fleets of faults are one session, but each
 			// service on a host of e2e has its own. So busy hosts would starve these fleets.
-			{{name: "faults"}, {name: "upgrade"}, {name: "restores"}},
+			{{name: "faults"}, {name: "upgrade"}, {name: "restores"}, {name: "arm64-check"}},
 			{{name: "e2e"}, {name: "demo"}, {name: "try-check"}, {name: "emulator-check"}},
 			{{name: "race"}, {name: "etcd-versions"}, histories,
 				{name: "test", vars: []string{"PACKAGES=./agent/config ./agent/page", "RUN=^Test($(UNRACED))$$"}}},
 		},
-		background: []part{scenes, {name: "vet"}, {name: "staticcheck"}, {name: "cloud-config-check"}, simulate(firstSeeds, 200, 40)},
+		background: []part{scenes, {name: "vet"}, {name: "staticcheck"}, {name: "cloud-config-check"}, {name: "macos-check"}, simulate(firstSeeds, 200, 40)},
 	}
 }
 

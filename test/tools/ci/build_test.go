@@ -1,0 +1,53 @@
+//go:build linux
+
+package main
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// dryMake returns what make would do on a kind of computer.
+func dryMake(t *testing.T, computer, variables, goal string) (string, error) {
+	cmd := exec.CommandContext(t.Context(), "make", "-n", "-C", "../../..", "VERSION=v0", "COMPUTER="+computer, goal)
+	cmd.Env = append(strings.Fields(variables), "PATH="+os.Getenv("PATH"))
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+func TestWhatBuildWrites(t *testing.T) {
+	build := regexp.MustCompile(`GOOS=(\w+) GOARCH=(\w+) .* -o bin/(\S+)`)
+	const amd64, arm64 = "linux/amd64/quorumd-linux-amd64", "linux/arm64/quorumd-linux-arm64"
+	for _, c := range []struct{ computer, variables, want string }{
+		{"linux-amd64", "", "linux/amd64/quorumd"},
+		{"linux-arm64", "", "linux/arm64/quorumd"},
+		{"linux-amd64", "GOARCH=arm64", arm64},
+		{"linux-amd64", "GOOS=linux GOARCH=arm64", arm64},
+		{"linux-amd64", "GOARCH=amd64", "linux/amd64/quorumd " + amd64},
+		{"linux-amd64", "GOOS=darwin", "darwin/amd64/quorumd-darwin-amd64"},
+		{"darwin-arm64", "", "darwin/arm64/quorumd " + amd64},
+		{"darwin-arm64", "GOARCH=amd64", amd64},
+		{"darwin-arm64", "GOARCH=arm64", "darwin/arm64/quorumd " + amd64 + " " + arm64},
+		{"darwin-amd64", "GOARCH=arm64", arm64},
+	} {
+		out, err := dryMake(t, c.computer, c.variables, "build")
+		var got []string
+		for _, m := range build.FindAllStringSubmatch(out, -1) {
+			got = append(got, strings.Join(m[1:], "/"))
+		}
+		if err != nil || strings.Join(got, " ") != c.want {
+			t.Errorf("%s make build on %s: %v, want %s:\n%s", c.variables, c.computer, err, c.want, out)
+		}
+	}
+}
+
+func TestTargetsThatNeedLinux(t *testing.T) {
+	for _, goal := range []string{"demo", "try", "test"} {
+		if out, err := dryMake(t, "darwin-arm64", "", goal); err == nil || !strings.Contains(out, "make "+goal+" needs Linux") {
+			t.Errorf("make %s on a Mac: %v:\n%s", goal, err, out)
+		}
+	}
+}
