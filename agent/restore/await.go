@@ -48,9 +48,8 @@ func (r *Restore) checkStarted(ctx context.Context, client *etcd.Client) (final 
 	if err != nil {
 		return true, err
 	}
-	now, err := r.store.LoadRestore()
-	if isOvertaken := now.Cluster != want || now.Phase.Holds() && !now.Since.Equal(r.saved.Since); isOvertaken {
-		return true, cmp.Or(err, errors.New("the data was restored, but another command has stopped this node since then"))
+	if err := r.checkNotOvertaken(want); err != nil {
+		return true, err
 	}
 	s, err := r.conn.State(ctx, unit)
 	if staysStopped := err == nil && s.Stopped() && s.JobID == 0; staysStopped && !r.Managed {
@@ -70,22 +69,42 @@ func (r *Restore) checkStarted(ctx context.Context, client *etcd.Client) (final 
 	case err != nil:
 		return false, err
 	case h.Cluster != want:
-		return true, r.stopWrongCluster(ctx, h.Cluster)
+		err := r.stopWrongCluster(ctx, want, h.Cluster)
+		return !errors.Is(err, record.ErrCommandRuns), err
 	case !h.Serves:
 		return false, errors.New("the member has no leader")
 	}
 	return true, nil
 }
 
+// checkNotOvertaken returns an error if another command has taken this node from the restored cluster.
+func (r *Restore) checkNotOvertaken(restored model.ClusterID) error {
+	now, err := r.store.LoadRestore()
+	if isOvertaken := now.Cluster != restored || now.Phase.Holds() && !now.Since.Equal(r.saved.Since); isOvertaken {
+		return cmp.Or(err, errors.New("the data was restored, but another command has stopped this node since then"))
+	}
+	return nil
+}
+
 // stopWrongCluster stops an etcd that has started without the restored data, because clients must
-// not write to it. It returns an error that explains this.
-func (r *Restore) stopWrongCluster(ctx context.Context, started model.ClusterID) error {
+// not write to it. It returns an error that explains this. After [record.ErrCommandRuns], it has changed nothing.
+func (r *Restore) stopWrongCluster(ctx context.Context, restored, started model.ClusterID) error {
+	lock, err := r.store.LockCommands()
+	if errors.Is(err, record.ErrCommandRuns) {
+		return err
+	}
+	if err == nil { // after an error of the disk, still try to stop etcd
+		defer lock.Close() // ignore the error, because the file has only a pid
+	}
+	if err := r.checkNotOvertaken(restored); err != nil { // the cluster can be that of a later restore
+		return err
+	}
 	remedy := "repeat this command with --data-dir and --other-cluster"
 	if r.Managed {
 		remedy = "set etcd.data_dir in " + config.DefaultPath + ", and repeat this command with --other-cluster"
 	}
 	r.saved.Data.Token = "" // a repeat must build the data again, and --cancel must not start that etcd
-	err := errors.Join(r.enter(record.PhaseReplacing), r.stop(ctx, func(string) {}))
+	err = errors.Join(err, r.enter(record.PhaseReplacing), r.stop(ctx, func(string) {}))
 	return errors.Join(fmt.Errorf("the data is restored in %s, but etcd uses another directory, and has started cluster %s. Keep etcd stopped. Find etcd's directory, then %s",
 		r.Job.Dirs.Data, started, remedy), err)
 }
