@@ -192,5 +192,5 @@ func (c controlPlane) replaceLost() {
 	c.join(lost)
 	lost.run("quorumd setup-kubeadm")
 	c.awaitHealthy()
-	first.run("! quorumd status | grep " + id)
+	first.run("! quorumd status | grep -v '^data: compared ' | grep " + id) // the last comparison can be from before the removal
 }
