@@ -67,18 +67,25 @@ func judgeSnapshot(ctx context.Context, s *Data, on Target, o Options) (v Verdic
 	return v, data.LeasedKeys, v.Err()
 }
 
-// readStore reads the configured backup store. Without backup.url, it reads that of the snapshot, if there is one.
+// storedRevision returns the highest revision in the configured backup store. Without backup.url, it reads the store
+// of the snapshot, if there is one.
+func storedRevision(ctx context.Context, cfg config.Config, s *Data, o Options) (_ int64, err error) {
+	store := s.Store
+	if cfg.Backup.URL != "" {
+		store, err = o.Store(ctx, "")
+	}
+	if store == nil || err != nil {
+		return 0, err
+	}
+	h, err := store.History(ctx)
+	return h.HighestRevision(), err
+}
+
+// readStore returns what the judge needs from the backup stores.
 func readStore(ctx context.Context, cfg config.Config, s *Data, o Options) (found judge.Store) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	store := s.Store
-	if cfg.Backup.URL != "" {
-		store, found.Unread = o.Store(ctx, "")
-	}
-	if store != nil && found.Unread == nil {
-		h, err := store.History(ctx)
-		found.Highest, found.Unread = h.HighestRevision(), err
-	}
+	found.Highest, found.Unread = storedRevision(ctx, cfg, s, o)
 	if s.Store != nil {
 		two, err := hasTwoHistories(ctx, s.Store, s.Cluster)
 		found.TwoHistories, found.Unread = two, errors.Join(found.Unread, err)

@@ -35,6 +35,7 @@ func (r *Restore) Start(ctx context.Context, report func(string)) error {
 	if err := r.stop(ctx, report); err != nil {
 		return err
 	}
+	r.readStoredRevision(ctx, report)
 	if !r.Continues {
 		if err := r.build(ctx, cluster, report); err != nil {
 			return err
@@ -57,6 +58,18 @@ func (r *Restore) Start(ctx context.Context, report func(string)) error {
 		return err
 	}
 	return r.enter(record.PhaseStarting)
+}
+
+// readStoredRevision lets the job begin above all that the backup store has now. Another cluster can have served
+// while the question waited, or since an interruption, and this node's clock can be behind its revisions.
+func (r *Restore) readStoredRevision(ctx context.Context, report func(string)) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	highest, err := storedRevision(ctx, r.cfg, r.snapshot, r.options)
+	if err != nil && !errors.Is(err, context.Canceled) { // an outage of the store must not keep etcd down
+		report("warning: the backup store cannot be read, so the new revision relies on this machine's clock: " + err.Error())
+	}
+	r.Job.Above = max(r.Job.Above, highest)
 }
 
 // build writes the new data next to the old data. That can take minutes, so it ends with another check.

@@ -13,16 +13,22 @@ import (
 	"github.com/quorumd/quorumd/units"
 )
 
-// identify reads the member from a unit with this command, as a restore without the agent does.
-func identify(t *testing.T, o Options, command ...string) (*Restore, error) {
-	cfg := config.Default()
-	host, err := fakesystemd.New(fakesystemd.HostConfig{Dir: t.TempDir(), Units: []fakesystemd.Unit{{Name: cfg.Etcd.Unit, ExecStart: command}}})
+// dialSystemd connects to a new emulated host with these units.
+func dialSystemd(t *testing.T, all ...fakesystemd.Unit) *units.Conn {
+	host, err := fakesystemd.New(fakesystemd.HostConfig{Dir: t.TempDir(), Units: all})
 	must(t, err)
 	t.Cleanup(host.PowerOff)
 	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", host.Address())
 	conn, err := units.Dial(t.Context(), units.Options{})
 	must(t, err)
 	t.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+// identify reads the member from a unit with this command, as a restore without the agent does.
+func identify(t *testing.T, o Options, command ...string) (*Restore, error) {
+	cfg := config.Default()
+	conn := dialSystemd(t, fakesystemd.Unit{Name: cfg.Etcd.Unit, ExecStart: command})
 	r := &Restore{cfg: cfg, conn: conn, unit: &etcdunit.Unit{Conn: conn}}
 	return r, r.identifyByUnit(t.Context(), o)
 }
