@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
