@@ -89,7 +89,8 @@ func checkPlan() plan {
 		phases: [][]part{
 			// Linux shares the processors among sessions. All fleets of faults are one session, but each
 			// service on a host of e2e has its own. So busy hosts would starve these fleets.
-			{{name: "faults"}, {name: "upgrade"}, {name: "restores"}, {name: "arm64-check"}},
+			{{name: "faults"}, {name: "upgrade"}, {name: "restores"}},
+			{{name: "arm64-check"}}, // emulated agents need several times the processor time
 			{{name: "e2e"}, {name: "demo"}, {name: "try-check"}, {name: "emulator-check"}},
 			{{name: "race"}, {name: "etcd-versions"}, histories,
 				{name: "test", vars: []string{"PACKAGES=./agent/config ./agent/page", "RUN=^Test($(UNRACED))$$"}}},
