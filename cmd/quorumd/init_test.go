@@ -26,6 +26,7 @@ func writeProgram(ts *testscript.TestScript, _ bool, args []string) {
 	copy(head.Ident[:], elf.ELFMAG+"\x02\x01\x01")
 	data := make([]byte, 4096)
 	var loader elf.Prog64
+	var loaderName string
 	name, system, missing := "quorumd", "linux", 0
 	switch args[1] {
 	case "amd64":
@@ -39,8 +40,9 @@ func writeProgram(ts *testscript.TestScript, _ bool, args []string) {
 		binary.LittleEndian.PutUint32(head.Ident[:], macho.Magic64)
 	case "freebsd":
 		system = "freebsd"
-	case "dynamic":
-		loader.Type = uint32(elf.PT_INTERP)
+	case "dynamic": // the third argument names the loader
+		loaderName = args[2] + "\x00"
+		loader = elf.Prog64{Type: uint32(elf.PT_INTERP), Off: 64 + 2*56 + uint64(len(data)), Filesz: uint64(len(loaderName))}
 	case "truncated":
 		missing = 1
 	case "demo":
@@ -58,5 +60,5 @@ func writeProgram(ts *testscript.TestScript, _ bool, args []string) {
 		Data, Loader elf.Prog64
 	}{head, elf.Prog64{Type: uint32(elf.PT_LOAD), Flags: uint32(elf.PF_W), Off: 64 + 2*56, Vaddr: 4096, Filesz: size, Memsz: size}, loader})
 	ts.Check(err)
-	ts.Check(os.WriteFile(ts.MkAbs(args[0]), slices.Concat(headers, data[:len(data)-missing]), 0o755))
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), slices.Concat(headers, data[:len(data)-missing], []byte(loaderName)), 0o755))
 }

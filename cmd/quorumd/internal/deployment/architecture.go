@@ -19,6 +19,7 @@ const (
 var (
 	architectures        = map[elf.Machine]architecture{elf.EM_X86_64: x86, elf.EM_AARCH64: arm}
 	namesInGo            = map[architecture]string{x86: "amd64", arm: "arm64"}
+	glibcLoaders         = map[architecture]string{x86: "/lib64/ld-linux-x86-64.so.2", arm: "/lib/ld-linux-aarch64.so.1"}
 	defaultInstanceTypes = map[architecture]string{x86: "m7i.large", arm: "m7g.large"}
 )
 
@@ -55,15 +56,15 @@ func (c Command) sayArchitecture(d cloudconfig.Deployment, b agentBinary) {
 		c.Say("The nodes' architecture is %s, as that of %s.", a, b.path)
 		c.Say(permanent, a.other(), a.other().howToGet())
 	}
+	if err := b.checkStatic(); err != nil {
+		c.warn("%v.", err)
+	}
 }
 
 // warnOfBinary warns if some nodes possibly cannot run the binary of an update. Call it before the files change.
 func (c Command) warnOfBinary(dir string, b agentBinary) {
 	if b.content == nil {
 		return
-	}
-	if err := b.checkStatic(); err != nil { // an earlier release has accepted it, and the nodes already have it
-		c.warn("%v.", err)
 	}
 	if old, err := readAgentBinary(filepath.Join(dir, cloudconfig.BinaryFile)); err == nil && old.architecture != b.architecture {
 		c.warn("the architecture changes from %s to %s, so machines with %[1]s cannot use the new files. To keep it, %[3]s.", old.architecture, b.architecture, old.architecture.howToGet())

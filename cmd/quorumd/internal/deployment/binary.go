@@ -7,6 +7,7 @@ import (
 	"debug/elf"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -21,7 +22,7 @@ const maxBinary = 1 << 30
 type agentBinary struct {
 	path, sum    string
 	architecture architecture
-	isDynamic    bool
+	loader       string // the program that loads its C library; "" if the binary is static
 	content      []byte
 }
 
@@ -34,6 +35,9 @@ func (o Options) chosenBinary() (b agentBinary, err error) {
 	}
 	if err != nil {
 		return b, err
+	}
+	if b.loader == glibcLoaders[b.architecture] { // each supported system has glibc, so sayArchitecture only warns
+		return b, nil
 	}
 	return b, b.checkStatic()
 }
@@ -114,7 +118,13 @@ func (b *agentBinary) read() error {
 	if b.architecture = architectures[f.Machine]; b.architecture == "" {
 		return fmt.Errorf("it is for the processor %s", strings.TrimPrefix(f.Machine.String(), "EM_"))
 	}
-	b.isDynamic = slices.ContainsFunc(f.Progs, func(p *elf.Prog) bool { return p.Type == elf.PT_INTERP })
+	if i := slices.IndexFunc(f.Progs, func(p *elf.Prog) bool { return p.Type == elf.PT_INTERP }); i >= 0 {
+		name, err := io.ReadAll(f.Progs[i].Open())
+		if err != nil {
+			return errIncomplete
+		}
+		b.loader = strings.TrimRight(string(name), "\x00")
+	}
 	b.sum = fmt.Sprintf("%x", sha256.Sum256(b.content))
 	return checkBuild(b.content)
 }
@@ -150,10 +160,10 @@ func checkBuild(program []byte) error {
 }
 
 func (b agentBinary) checkStatic() error {
-	if !b.isDynamic {
+	if b.loader == "" {
 		return nil
 	}
-	return fmt.Errorf("the binary %s is linked dynamically, and the nodes can lack its C library: build it with CGO_ENABLED=0, or %s", b.path, b.architecture.howToGet())
+	return fmt.Errorf("the binary %s is linked dynamically with %s, and the nodes can lack that C library or its version: build it with CGO_ENABLED=0, or %s", b.path, b.loader, b.architecture.howToGet())
 }
 
 // checkRunsOn returns an error if the binary does not run on this architecture. what names the image
