@@ -3,19 +3,17 @@ package sim
 import (
 	"fmt"
 	"go/ast"
-	"go/importer"
 	"go/parser"
 	"go/token"
 	"go/types"
-	"io"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/quorumd/quorumd/test/kit/checkout"
 )
 
 // etcdFiles are the files of the simulated etcd.
@@ -27,6 +25,7 @@ var selfDescriptions = []string{"Concern", "Decision", "Detail", "LockReason", "
 // TestChecksTrustOnlyTheWorld checks that the checker reads none of the policy's self-descriptions.
 // Neither the checker nor the simulated etcd calls a function of the policy, except String.
 func TestChecksTrustOnlyTheWorld(t *testing.T) {
+	t.Parallel()
 	const liar = `package sim
 import "github.com/quorumd/quorumd/agent/model"
 func (c *Checker) believes(a model.RemoveMember) bool { return a.Why == "" || helps() }
@@ -77,13 +76,11 @@ func parsePackage(t *testing.T, liar string) *source {
 		}
 	}
 	parse("liar.go", liar)
-	conf := types.Config{Importer: importer.ForCompiler(s.files, "gc", func(path string) (io.ReadCloser, error) {
-		out, err := exec.Command("go", "list", "-export", "-f", "{{.Export}}", path).Output()
-		if err != nil {
-			return nil, fmt.Errorf("find the compiled package %s: %w", path, err)
-		}
-		return os.Open(strings.TrimSpace(string(out)))
-	})}
+	compiled, err := checkout.Importer(t.Context(), s.files, ".")
+	if err != nil {
+		t.Fatal(err)
+	}
+	conf := types.Config{Importer: compiled}
 	if _, err := conf.Check("sim", s.files, all, &s.info); err != nil {
 		t.Fatal(err)
 	}

@@ -11,11 +11,13 @@ import (
 	"go/parser"
 	"go/token"
 	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -47,15 +49,19 @@ type pkg struct {
 	Deps       []string
 }
 
+// listed runs go list once, because that takes a second.
+var listed = sync.OnceValues(func() ([]byte, error) {
+	cmd := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,Imports,Deps", module+"/...")
+	cmd.Stderr = os.Stderr
+	return cmd.Output()
+})
+
 // list returns every package that the module needs, by import path.
 func list(t *testing.T) map[string]pkg {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,Imports,Deps", module+"/...")
-	var errs bytes.Buffer
-	cmd.Stderr = &errs
-	out, err := cmd.Output()
+	out, err := listed()
 	if err != nil {
-		t.Fatalf("go list: %v\n%s", err, &errs)
+		t.Fatalf("go list: %v", err)
 	}
 	all := map[string]pkg{}
 	for dec := json.NewDecoder(bytes.NewReader(out)); ; {

@@ -1,20 +1,16 @@
 package imports
 
 import (
-	"fmt"
 	"go/ast"
-	"go/importer"
 	"go/parser"
 	"go/token"
 	"go/types"
-	"io"
 	"maps"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
+
+	"github.com/quorumd/quorumd/test/kit/checkout"
 )
 
 // program is agent/policy and the packages of this module that it needs, with the types of their code.
@@ -39,14 +35,10 @@ func loadRules(t *testing.T) *program {
 			Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{},
 		},
 	}
-	p.standard = importer.ForCompiler(p.fset, "gc", func(path string) (io.ReadCloser, error) {
-		// importer.Default does not find the standard packages if the test was built with -trimpath.
-		file, err := exec.CommandContext(t.Context(), "go", "list", "-export", "-f", "{{.Export}}", path).Output()
-		if err != nil {
-			return nil, fmt.Errorf("go list -export %s: %w", path, err)
-		}
-		return os.Open(strings.TrimSpace(string(file)))
-	})
+	var err error
+	if p.standard, err = checkout.Importer(t.Context(), p.fset, module+"/agent/policy"); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := p.Import(module + "/agent/policy"); err != nil {
 		t.Fatal(err)
 	}
