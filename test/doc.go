@@ -43,6 +43,7 @@
 //	test/kit/fleetcheck         the scenarios and checks for a whole group, on both kinds of hosts
 //	test/kit/result             the kinds of failures, which the runner treats differently
 //	test/kit/seeds              fixes the random choices of a test
+//	test/kit/long               keeps long tests out of make test
 //	test/kit/linebyline         stops a command at each line that it prints
 //	test/kit/bubble             a fake clock that also works under the race detector
 //	test/kit/freecpu            delays the start of a fleet until the processors are free
