@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // backupScene returns a scene in which the agent that makes the backups gets a fault, n times in a row.
@@ -31,6 +32,7 @@ func uploadFails(w *world, m *machine) { w.backups.faults[m.id] = uploadsFail }
 // TestBackupTakeover gives both followers a fault, one after the other. The gap between two backups must
 // stay within its limit, plus the difference between the clocks, and only one agent must work at the end.
 func TestBackupTakeover(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		fault func(*world, *machine)
 		gap   time.Duration
@@ -40,7 +42,7 @@ func TestBackupTakeover(t *testing.T) {
 		"uploads hang":      {uploadHangs, 25 * time.Minute}, // 1.5 intervals, and the time to upload 1 GiB
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(6) {
+			for seed := range long.Repeats(t, 6) {
 				takeover := backupScene(2, c.fault)
 				setUp, sameClocks := takeover.setUp, seed >= 3
 				takeover.setUp = func(w *world) { setUp(w); w.plan.skewed = !sameClocks }

@@ -3,17 +3,23 @@ package sim
 import (
 	"slices"
 	"testing"
+
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // TestSeedsFindOldRules checks that the random operator reaches the mistakes that only a scene would show otherwise.
 func TestSeedsFindOldRules(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	const lastFind = 36 // the search begins here; if the test logs another seed, use that one
 	for _, v := range changeVariants() {
 		if v.Invariant != ServesAgain {
 			continue
 		}
 		t.Run(v.Name, func(t *testing.T) {
 			t.Parallel()
-			for seed := range uint64(randomSeeds) {
+			for i := range uint64(randomSeeds) {
+				seed := (lastFind + i) % randomSeeds
 				o := Options{Seed: seed, Follow: true, Variant: &v}.withDefaults()
 				if !hasChanges(o) {
 					continue

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // tryOnFirstMember runs quorumd restart --all with a flaw, and returns half a minute after the first restart.
@@ -53,6 +54,7 @@ var (
 // TestChangeIsRepaired checks how soon etcd works again after a change with which it runs, and what the agents
 // say until then. No operator follows their advice.
 func TestChangeIsRepaired(t *testing.T) {
+	t.Parallel()
 	const suspect = "has never served with a setting"
 	withoutFallback := func(w *world, all []*machine, f flaw) {
 		w.opt.Variant = &Variant{View: func(_ model.Config, v *model.View) { v.Change.Value.NoFallback = "it has no copy" }}
@@ -74,7 +76,7 @@ func TestChangeIsRepaired(t *testing.T) {
 		"a low quota, no fallback, undo":   {func(w *world, all []*machine) { withoutFallback(w, all, lowQuota) }, "has a quota of only", true, 2 * time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(2) {
+			for seed := range long.Repeats(t, 2) {
 				w := changeScene(func(w *world, all []*machine) {
 					c.harm(w, all)
 					allSay := func() bool {
@@ -102,6 +104,7 @@ func TestChangeIsRepaired(t *testing.T) {
 
 // TestCancelStopsRestarts withdraws the requests as soon as the first member has restarted.
 func TestCancelStopsRestarts(t *testing.T) {
+	t.Parallel()
 	w := changeScene(func(w *world, all []*machine) {
 		w.install(setting(works), all...)
 		w.current().requestRestarts()

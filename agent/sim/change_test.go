@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/core"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 func etcdOf(minor int) start {
@@ -86,6 +87,7 @@ func wantRunning(t *testing.T, name string, w *world, s start) {
 
 // TestChanges checks how each change ends, and what all nodes then say.
 func TestChanges(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		scene    scene
 		want     start
@@ -107,7 +109,7 @@ func TestChanges(t *testing.T) {
 		}), setting(works), "", 4},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(3) {
+			for seed := range long.Repeats(t, 3) {
 				var leaders []bool // for each restart, whether the member has led at the request
 				var leader model.InstanceID
 				s := c.scene
@@ -137,6 +139,7 @@ func TestChanges(t *testing.T) {
 
 // TestFallBackHasLimit checks that an etcd that fails from another cause gets the change when that cause ends.
 func TestFallBackHasLimit(t *testing.T) {
+	t.Parallel()
 	const maxFallBacks = 3
 	fallBacks := 0
 	w := changeScene(func(w *world, all []*machine) {
@@ -153,9 +156,10 @@ func TestFallBackHasLimit(t *testing.T) {
 
 // TestRestartSurvivesCrashes ends an agent, or cuts the power of all machines, before and after each step.
 func TestRestartSurvivesCrashes(t *testing.T) {
+	t.Parallel()
 	for _, step := range []string{"acquire-lock", "mark-in-progress", "apply-change", "fall-back", "end-restart-request", "release-lock"} {
 		for _, f := range []flaw{works, exitsAtStart} {
-			for variant := range 4 {
+			for variant := range long.Repeats(t, 4) {
 				after, power := variant&1 != 0, variant&2 != 0
 				name, struck := fmt.Sprintf("%s, flaw %d, after it: %t, power cut: %t", step, f, after, power), false
 				w := changeScene(func(w *world, all []*machine) {
@@ -174,7 +178,7 @@ func TestRestartSurvivesCrashes(t *testing.T) {
 						}
 					}
 					w.restartAll(setting(f), all)
-				}).run(Options{Seed: uint64(variant)})
+				}).run(Options{Seed: variant})
 				want := setting(works)
 				if f != works {
 					want = etcdOf(5)

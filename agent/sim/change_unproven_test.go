@@ -34,6 +34,7 @@ var firstMemberIsLost = duringTrial(neverServes, func(_ *world, m *machine) { m.
 
 // TestChangeWithoutResultStops checks that no second member gets a change that the first one has not proven.
 func TestChangeWithoutResultStops(t *testing.T) {
+	t.Parallel()
 	for name, happens := range map[string]func(*world, *machine){
 		"the machine is lost": func(_ *world, m *machine) { m.terminate() },
 		"the node leaves":     (*world).groupTerminates,

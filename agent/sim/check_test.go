@@ -12,6 +12,7 @@ import (
 // action has ended. No broken policy can cause this, because the simulated agent starts no action
 // while another action is in progress.
 func TestOneAction(t *testing.T) {
+	t.Parallel()
 	c := NewChecker(model.DefaultConfig())
 	began := Began{Instance: "i01", Action: model.SaveSnapshot{}}
 	c.Observe(0, began)
@@ -29,6 +30,7 @@ func TestOneAction(t *testing.T) {
 // TestRepeatedOperatorRequest checks when the checker applies the rules for reboots to an
 // operator's lock. It must apply them to the operator's first request, but not to a repeated one.
 func TestRepeatedOperatorRequest(t *testing.T) {
+	t.Parallel()
 	for phase, want := range map[model.LockPhase]int{model.Reserved: 1, model.InProgress: 0} {
 		c := NewChecker(model.DefaultConfig())
 		is := ClusterIs{ID: 9, Leader: 1, Holders: []model.Holder{{Instance: "i01", Reason: model.LockForOperator, Phase: phase, Revision: 7}}}
@@ -46,6 +48,7 @@ func TestRepeatedOperatorRequest(t *testing.T) {
 // TestSteadyStateAllowsNothing checks that the answer to a client's steady-state is no permission to
 // reboot, although a leaving node keeps its lock in progress with this answer.
 func TestSteadyStateAllowsNothing(t *testing.T) {
+	t.Parallel()
 	keep := model.AcquireLock{Claim: model.LockClaim{Phase: model.InProgress}, Answers: "1"}
 	for kind, want := range map[model.RequestKind]bool{model.SteadyState: false, model.PreReboot: true} {
 		if got := NewChecker(model.DefaultConfig()).allowsDisruption(Applied{Action: keep, Answers: kind}); got != want {
@@ -56,6 +59,7 @@ func TestSteadyStateAllowsNothing(t *testing.T) {
 
 // TestOnlyOperatorSettlesDispute checks that a disputed leader is no right copy only because it is the last voter.
 func TestOnlyOperatorSettlesDispute(t *testing.T) {
+	t.Parallel()
 	for _, byOperator := range []bool{true, false} {
 		c := NewChecker(model.DefaultConfig())
 		voters := []MemberIs{{ID: 1, Instance: "i01", Up: true}, {ID: 2, Instance: "i02", Up: true}}

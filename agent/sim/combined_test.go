@@ -12,6 +12,7 @@ import (
 // TestCombinedFaults combines two or three faults. Each fault alone is harmless. Together, they could
 // make the cluster lose its quorum.
 func TestCombinedFaults(t *testing.T) {
+	t.Parallel()
 	checkStories(t, []story{{
 		name: "an operator removes a member while the other two nodes are terminated", voters: 3,
 		broken: never("data of a removed member kept", func(model.ArchiveData) bool { return true }),

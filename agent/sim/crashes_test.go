@@ -38,6 +38,7 @@ var (
 // TestCrashLoopShown checks the summary and the warning of each agent in each second of a crash loop, and
 // that the reboot of another node follows its end.
 func TestCrashLoopShown(t *testing.T) {
+	t.Parallel()
 	w := scene{3, withReboots, func(w *world, all []*machine) {
 		sick := all[2]
 		w.beginCrashLoops(15*time.Minute, sick)
@@ -63,6 +64,7 @@ func TestCrashLoopShown(t *testing.T) {
 
 // TestStepsInCrashLoop checks which steps remain possible while the etcd of the last machines keeps crashing.
 func TestStepsInCrashLoop(t *testing.T) {
+	t.Parallel()
 	// Each step returns a function that reports whether it has happened.
 	reboot := func(w *world, all []*machine) func() bool {
 		w.installUpdates(nil)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 func withRepair(w *world) {
@@ -73,6 +74,7 @@ var (
 
 // TestWrongData checks that the cluster has only right data at the end of each scene.
 func TestWrongData(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name string
 		scene
@@ -149,7 +151,7 @@ func TestWrongData(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for seed := range uint64(6) {
+			for seed := range long.Repeats(t, 6) {
 				var first []model.MemberID
 				s := c.scene
 				s.play = func(w *world, all []*machine) {
@@ -168,6 +170,7 @@ func TestWrongData(t *testing.T) {
 // TestComparisonExpires checks that a node whose learner etcd refuses decides again when its comparison is no
 // longer recent. The audit of each decision reports a missing timer.
 func TestComparisonExpires(t *testing.T) {
+	t.Parallel()
 	w := scene{3, nil, func(w *world, all []*machine) {
 		w.opt.Audit = 1
 		w.group.resize(4)
@@ -188,6 +191,7 @@ func TestComparisonExpires(t *testing.T) {
 // TestRefusedRejoin checks that a request that the agent has refused never takes effect, even if the cause
 // ends while the answer is on its way.
 func TestRefusedRejoin(t *testing.T) {
+	t.Parallel()
 	var refused model.Reason
 	var own model.MemberID
 	s := scene{3, nil, func(w *world, all []*machine) {
@@ -208,6 +212,7 @@ func TestRefusedRejoin(t *testing.T) {
 
 // TestRepairWaitsQuietly checks that a repair that waits for another voter needs few decisions.
 func TestRepairWaitsQuietly(t *testing.T) {
+	t.Parallel()
 	var before int
 	w := scene{5, withRepair, func(w *world, all []*machine) {
 		w.switchOff(all[2], 24*time.Hour)
@@ -222,6 +227,7 @@ func TestRepairWaitsQuietly(t *testing.T) {
 
 // TestAlarmWaitsQuietly checks that the agents rarely compare while a known difference waits for an operator.
 func TestAlarmWaitsQuietly(t *testing.T) {
+	t.Parallel()
 	var before int
 	w := scene{3, nil, func(w *world, all []*machine) {
 		w.find(all[1])

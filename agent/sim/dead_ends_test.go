@@ -13,6 +13,7 @@ import (
 
 // TestDeadEnds has the states after a loss in which the agents once waited forever, or gave advice that did not help.
 func TestDeadEnds(t *testing.T) {
+	t.Parallel()
 	checkStories(t, []story{
 		{name: "a node leaves with a volume of the replaced cluster", voters: 3, startsOver: true,
 			before: func(w *world) error { w.cfg.Recover = true; return nil },
@@ -145,6 +146,7 @@ func freshStartAfterWipe(w *world, all []*machine) error {
 // TestOldPermitKeepsMembers lets a tool write a permit again after all nodes have lost their data. Their volumes
 // can return, so the nodes with a saved member must restore the tag.
 func TestOldPermitKeepsMembers(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		age       time.Duration
 		hasMember bool

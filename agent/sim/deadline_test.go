@@ -3,12 +3,15 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // TestLeaveNextToHolder terminates an instance while an operator holds the lock on another node. The
 // node is allowed to leave without the lock only near its real deadline. Each case makes it hard for
 // the agent to know that deadline.
 func TestLeaveNextToHolder(t *testing.T) {
+	t.Parallel()
 	soon := func(w *world, f func()) { w.after(w.between(0, 2*time.Minute), f) }
 	for name, fault := range map[string]func(w *world, m *machine){
 		"no other fault":           func(*world, *machine) {},
@@ -29,7 +32,7 @@ func TestLeaveNextToHolder(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for seed := range uint64(8) {
+			for seed := range long.Repeats(t, 8) {
 				p := quietPlan(3)
 				p.terminateHook = []time.Duration{time.Minute, 5 * time.Minute}[seed%2]
 				w := newWorld(Options{Seed: seed, Full: true, plan: p, Audit: 97, Length: 24 * time.Hour})
@@ -51,13 +54,14 @@ func TestLeaveNextToHolder(t *testing.T) {
 // operator holds the lock on another node. The hook has only just opened, so the coordinator must not
 // remove the voter yet. The two remaining voters would lose their quorum when the holder goes down.
 func TestAbandonedNextToHolder(t *testing.T) {
+	t.Parallel()
 	s := scene{3, nil, func(w *world, all []*machine) {
 		w.operatorAcquires(all[2])
 		all[1].crashAgent()
 		w.wait(time.Hour)
 		w.shrink(all[1])
 	}}
-	for seed := range uint64(4) {
+	for seed := range long.Repeats(t, 4) {
 		w := s.run(Options{Seed: seed})
 		if n := w.current().voters(); n != 2 {
 			t.Errorf("seed %d: the cluster has %d voters, want 2", seed, n)

@@ -39,6 +39,7 @@ var (
 // TestFaultsInDefrag checks that a stopped member does not wait for the end of its copy after a
 // fault. Within a minute, it must run again, or its node must have left the cluster.
 func TestFaultsInDefrag(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]func(w *world, stopped, other *machine){
 		"the agent crashes":                 func(_ *world, m, _ *machine) { m.restartAgent(2 * time.Second) },
 		"the instance gets a Spot notice":   func(w *world, m, _ *machine) { w.spotNotice(m) },
@@ -64,6 +65,7 @@ func TestFaultsInDefrag(t *testing.T) {
 // TestDefragWithoutRoom checks that the request for a member with a small disk fails, and that the
 // other members are defragmented while they are stopped.
 func TestDefragWithoutRoom(t *testing.T) {
+	t.Parallel()
 	w := diskIsSmall.run(Options{Seed: 1})
 	left := w.current().lock.defrags
 	if len(left) != 1 || left[0].Err == "" || w.machine(left[0].Instance).diskSize() == largeDisk {

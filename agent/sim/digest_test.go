@@ -17,6 +17,7 @@ import (
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 var digests = flag.Bool("digests", false, "print a digest of all that the agents do and publish, for each seed in each mode")
@@ -25,6 +26,8 @@ var digests = flag.Bool("digests", false, "print a digest of all that the agents
 // -digests, it prints one line for each seed. If two commits print the same lines, their agents behave
 // in the same way.
 func TestDigests(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	if *digests {
 		printDigests(t)
 		return

@@ -10,6 +10,7 @@ import (
 // Then the third member's volume is replaced by the snapshot. This member must not vote for the
 // member that was down, because neither of them has these writes.
 func TestSafetyRestoredDisk(t *testing.T) {
+	t.Parallel()
 	w := quietWorldWith(t, Options{Seed: 1}, 3)
 	c := w.current()
 	lead := c.host(c.leader)
@@ -43,6 +44,7 @@ func TestSafetyRestoredDisk(t *testing.T) {
 
 // TestLateMount checks that the agents keep a member whose volume is mounted late.
 func TestLateMount(t *testing.T) {
+	t.Parallel()
 	w := quietWorldWith(t, Options{Seed: 2}, 3)
 	c := w.current()
 	late := w.notTerminated()[0]
@@ -64,6 +66,7 @@ func TestLateMount(t *testing.T) {
 // TestLateMountOfExchangedVolume checks that a node does not forget whose data it has, and does not
 // take itself for a node without data, while the volume of another instance is not mounted yet.
 func TestLateMountOfExchangedVolume(t *testing.T) {
+	t.Parallel()
 	var late, owner *machine
 	w := scene{2, nil, func(w *world, all []*machine) {
 		late, owner = all[0], all[1]

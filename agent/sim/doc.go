@@ -4,7 +4,7 @@
 //
 // The same seed always gives the same run. Replay a failing seed alone, with its whole transcript:
 //
-//	go test ./agent/sim -run '^TestSeeds$' -seed 4711 -v
+//	make replay FLAGS='-seed 4711'
 //
 // # What is modelled
 //

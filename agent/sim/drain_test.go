@@ -55,6 +55,7 @@ func (m *machine) drainBegins() error {
 // TestRebootUndone interrupts a reboot in each way. The drain must end without a reboot. The checker
 // requires that this happens before the release of the lock.
 func TestRebootUndone(t *testing.T) {
+	t.Parallel()
 	update := func(m *machine) { m.w.installUpdate(m) }
 	request := func(m *machine) { m.operatorAsks(model.RequestReboot) }
 	underLock := func(m *machine) { m.operatorAsks(model.LockAcquire); m.w.wait(time.Minute); request(m) }
@@ -115,6 +116,7 @@ func TestRebootUndone(t *testing.T) {
 // TestDrainAgainUnderOperatorLock checks that a reboot after an abort runs pre-reboot.d again, although the
 // slot is the same.
 func TestDrainAgainUnderOperatorLock(t *testing.T) {
+	t.Parallel()
 	w := scene{3, withDrains, func(w *world, all []*machine) {
 		m := all[1]
 		m.sys.rebootStalled = true
@@ -141,6 +143,7 @@ func TestDrainAgainUnderOperatorLock(t *testing.T) {
 
 // TestUndoFails checks that a node keeps the lock while its undo fails, and how that ends.
 func TestUndoFails(t *testing.T) {
+	t.Parallel()
 	for name, end := range map[string]func(w *world, m *machine) error{
 		"the script is corrected": func(w *world, m *machine) error {
 			m.sys.scriptsFail = false
@@ -176,6 +179,7 @@ func TestUndoFails(t *testing.T) {
 
 // TestDrainKeepsFailing checks that a node stops to repeat a failing drain, says so, and how it continues.
 func TestDrainKeepsFailing(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		fleetLock, restart bool
 		within             time.Duration

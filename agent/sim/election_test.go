@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // quietPlan returns a plan for a world without faults.
@@ -84,6 +85,7 @@ func (w *world) checkInvariants(t *testing.T, since int) {
 // TestLeaderRegained checks that a stuck cluster gets a leader in time, without unnecessary
 // restarts.
 func TestLeaderRegained(t *testing.T) {
+	t.Parallel()
 	after := model.DefaultConfig().Force.After
 	for _, c := range []struct {
 		name     string
@@ -109,7 +111,7 @@ func TestLeaderRegained(t *testing.T) {
 		}, time.Minute, 4},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			for seed := range uint64(10) {
+			for seed := range long.Repeats(t, 10) {
 				w := quietWorld(t, seed, c.voters)
 				since := len(w.lines)
 				c.fault(w)

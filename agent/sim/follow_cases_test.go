@@ -120,6 +120,7 @@ var adviceCases = []adviceCase{
 
 // TestAdviceCases checks that all nodes give the same advice about each case, and that it repairs the cluster.
 func TestAdviceCases(t *testing.T) {
+	t.Parallel()
 	for _, c := range adviceCases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -148,6 +149,7 @@ func TestAdviceCases(t *testing.T) {
 
 // TestNoFirstLeader checks an initial cluster whose elections fail until all members have restarted.
 func TestNoFirstLeader(t *testing.T) {
+	t.Parallel()
 	w := newWorld(Options{Full: true, plan: quietPlan(3), Audit: 97, Length: 24 * time.Hour})
 	defer w.checkInvariants(t, 0)
 	w.when(func() bool { return w.current() != nil }, func() {})
@@ -160,6 +162,7 @@ func TestNoFirstLeader(t *testing.T) {
 
 // TestFoundersLost checks that the advice leads to a new cluster if most founders end before the first election.
 func TestFoundersLost(t *testing.T) {
+	t.Parallel()
 	w := newWorld(Options{Full: true, plan: quietPlan(3), Audit: 97, Length: 24 * time.Hour})
 	defer w.checkInvariants(t, 0)
 	started := func(m *machine) bool { return !m.disk.data.empty() }
@@ -171,6 +174,7 @@ func TestFoundersLost(t *testing.T) {
 
 // TestQuietReplacement checks that no node asks for an operator during a replacement, not even for a moment.
 func TestQuietReplacement(t *testing.T) {
+	t.Parallel()
 	w := scene{voters: 3, play: func(w *world, all []*machine) {
 		w.decided = func(v model.View, work core.Work) {
 			if s := work.Decision.Summary; s.Kind > model.StepWait {
@@ -184,6 +188,7 @@ func TestQuietReplacement(t *testing.T) {
 
 // TestBackupOfNewerEtcd checks that no node advises a restore that it would refuse, because its etcd is too old.
 func TestBackupOfNewerEtcd(t *testing.T) {
+	t.Parallel()
 	w := scene{3, withBackups, func(w *world, all []*machine) {
 		w.wait(20 * time.Minute)
 		w.etcds.template.Minor--
@@ -201,6 +206,7 @@ func TestBackupOfNewerEtcd(t *testing.T) {
 // TestTagCopiedAfterRead copies another group's tag just after the new nodes have read whose clusters exist. That
 // result lacks the other group, so no node may base its advice on it.
 func TestTagCopiedAfterRead(t *testing.T) {
+	t.Parallel()
 	w := scene{3, withBackups, func(w *world, all []*machine) {
 		w.wait(20 * time.Minute)
 		lose(all...)
@@ -218,6 +224,7 @@ func TestTagCopiedAfterRead(t *testing.T) {
 // TestFounderWithoutData loses one founder, and the data of another one, which is terminating. Only its own report
 // shows that this member has run, so that it has lost its vote.
 func TestFounderWithoutData(t *testing.T) {
+	t.Parallel()
 	w := scene{3, func(w *world) { w.cfg.Recover, w.plan.terminateHook = true, time.Hour }, func(w *world, all []*machine) {
 		lose(all[1])
 		w.wipe(all[2], false)
@@ -230,6 +237,7 @@ func TestFounderWithoutData(t *testing.T) {
 
 // TestVolumesReturnWithoutRecovery checks that no node advises to give up the data while recover.survivors is off.
 func TestVolumesReturnWithoutRecovery(t *testing.T) {
+	t.Parallel()
 	w := scene{3, func(w *world) { w.volumesKept, w.cfg.Recover = true, false }, func(w *world, all []*machine) {
 		all[0].keepVolume()
 		lose(all...)
@@ -245,6 +253,7 @@ func TestVolumesReturnWithoutRecovery(t *testing.T) {
 
 // TestHungVoterOfTwoDuringAlarm checks the advice if an alarm prevents the restart of a voter that the quorum needs.
 func TestHungVoterOfTwoDuringAlarm(t *testing.T) {
+	t.Parallel()
 	var hung *machine
 	w := scene{voters: 2, play: func(w *world, all []*machine) {
 		hung = all[1]
@@ -266,6 +275,7 @@ func TestHungVoterOfTwoDuringAlarm(t *testing.T) {
 // TestVolumeReturnsBesideEmptyNode loses all voters while a new node has read their list. That node must not advise
 // to give up the data while a volume with it is on another node, because the agents refuse that.
 func TestVolumeReturnsBesideEmptyNode(t *testing.T) {
+	t.Parallel()
 	w := scene{3, func(w *world) { w.volumesKept, w.cfg.Recover = true, true }, func(w *world, all []*machine) {
 		w.group.resize(4)
 		w.when(func() bool {
@@ -285,6 +295,7 @@ func TestVolumeReturnsBesideEmptyNode(t *testing.T) {
 
 // TestLastVoterMakesRoom fills the database of a terminating voter that waits for a successor in vain.
 func TestLastVoterMakesRoom(t *testing.T) {
+	t.Parallel()
 	w := scene{1, func(w *world) { w.plan.launchBefore, w.plan.terminateHook = false, time.Hour }, func(w *world, all []*machine) {
 		w.groupTerminates(all[0])
 		w.wait(time.Minute)
@@ -301,6 +312,7 @@ func TestLastVoterMakesRoom(t *testing.T) {
 
 // TestLaunchSuspendedBeforeCluster checks the advice for an initial cluster that waits for instances in vain.
 func TestLaunchSuspendedBeforeCluster(t *testing.T) {
+	t.Parallel()
 	w := newWorld(Options{Full: true, plan: quietPlan(3), Audit: 97, Length: 24 * time.Hour})
 	defer w.checkInvariants(t, 0)
 	w.when(func() bool { return len(w.machines) > 0 }, func() { w.group.suspended = true; w.group.changed() })
@@ -312,6 +324,7 @@ func TestLaunchSuspendedBeforeCluster(t *testing.T) {
 
 // TestChosenCopyWaitsForLock checks that the advice names a forgotten lock after the operator has chosen one of two copies.
 func TestChosenCopyWaitsForLock(t *testing.T) {
+	t.Parallel()
 	w := scene{2, func(w *world) { w.cfg.Reboot.SmallClusters = true; w.check.cfg = w.cfg }, func(w *world, all []*machine) {
 		w.forgetLock(all[0])
 		w.wait(time.Minute)
@@ -326,6 +339,7 @@ func TestChosenCopyWaitsForLock(t *testing.T) {
 
 // TestQuorumLostDuringAlarm checks that a full database does not hide a lost quorum.
 func TestQuorumLostDuringAlarm(t *testing.T) {
+	t.Parallel()
 	w := scene{3, func(w *world) { w.cfg.Recover = false }, func(w *world, all []*machine) {
 		w.current().raiseAlarm()
 		lose(all[1:]...)
@@ -342,6 +356,7 @@ func TestQuorumLostDuringAlarm(t *testing.T) {
 // TestHungVoterWithOldList lets a voter hang while its agent is stopped, and replaces the other one. By its old list,
 // the quorum is lost, so its agent agrees to no restart.
 func TestHungVoterWithOldList(t *testing.T) {
+	t.Parallel()
 	w := scene{2, func(w *world) { w.cfg.Recover, w.plan.launchBefore = true, true }, func(w *world, all []*machine) {
 		all[1].crashAgent()
 		w.groupTerminates(all[0])
@@ -356,6 +371,7 @@ func TestHungVoterWithOldList(t *testing.T) {
 // TestLeavingLearnerDelaysNewCluster loses all voters while a learner without data leaves. Its hook stays open,
 // because no member can remove it, and the new cluster waits for that instance.
 func TestLeavingLearnerDelaysNewCluster(t *testing.T) {
+	t.Parallel()
 	w := scene{3, func(w *world) { w.cfg.Recover, w.plan.terminateHook = false, time.Hour }, func(w *world, all []*machine) {
 		w.group.resize(4)
 		w.when(func() bool {
@@ -382,6 +398,7 @@ func TestLeavingLearnerDelaysNewCluster(t *testing.T) {
 
 // TestRestoredClusterIsLost checks the advice if only a replaced cluster has data left. No node can then join anything.
 func TestRestoredClusterIsLost(t *testing.T) {
+	t.Parallel()
 	w := newWorld(Options{Full: true, Static: true, plan: quietPlan(3), Audit: 97, Length: 24 * time.Hour})
 	defer w.checkInvariants(t, 0)
 	w.wait(30 * time.Minute)

@@ -4,6 +4,8 @@ import (
 	"flag"
 	"testing"
 	"time"
+
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 var (
@@ -13,6 +15,8 @@ var (
 
 // TestAdvice runs the seeds of each mode with an operator who only follows the advice of quorumd status.
 func TestAdvice(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	for _, o := range []Options{{}, {Recover: true}, {Restore: true}, {Static: true}} {
 		t.Run(mode(o), func(t *testing.T) {
 			o.Follow = true

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // TestSafetyLostProposal terminates an instance while the agents agree on the initial cluster. The
@@ -11,10 +13,11 @@ import (
 // replacement must then form a cluster. After 90 minutes, EC2 no longer lists the terminated
 // instance.
 func TestSafetyLostProposal(t *testing.T) {
+	t.Parallel()
 	for _, wait := range []time.Duration{30 * time.Minute, 90 * time.Minute} {
 		t.Run(wait.String(), func(t *testing.T) {
 			tried := 0
-			for seed := range uint64(20) {
+			for seed := range long.Repeats(t, 20) {
 				p := quietPlan(3)
 				p.launchHook = 5 * time.Minute // heartbeats extend this timeout to more than 8 hours
 				w := newWorld(Options{Seed: seed, Full: true, plan: p, Audit: 97, Length: 24 * time.Hour})
@@ -64,6 +67,7 @@ func (w *world) failsWhileAgreeing(suspended time.Duration) bool {
 // TestLostBeforeFirstLeader follows "If etcd does not form" in docs/production.md. Two of the three
 // first instances are terminated when the etcd of the third has started.
 func TestLostBeforeFirstLeader(t *testing.T) {
+	t.Parallel()
 	p := quietPlan(3)
 	p.launchHook = 5 * time.Minute // heartbeats extend this timeout to more than 8 hours
 	w := newWorld(Options{Full: true, plan: p, Audit: 97, Length: 24 * time.Hour})

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 func withDefrag(w *world) { w.cfg.Defrag.FreePercent = 50 }
@@ -29,6 +31,7 @@ var (
 
 // TestFullDatabases checks that the agents end the alarm. No operator does that in these scenes.
 func TestFullDatabases(t *testing.T) {
+	t.Parallel()
 	for name, s := range map[string]scene{
 		"most data is live":   mostDataIsLive,
 		"the quota is raised": quotaIsRaised,
@@ -61,7 +64,7 @@ func TestFullDatabases(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for seed := range uint64(3) {
+			for seed := range long.Repeats(t, 3) {
 				w := s.run(Options{Seed: seed})
 				r, c := w.result(), w.current()
 				if len(r.Violations) > 0 || c.noSpace || c.contents.revision == 0 || c.voters() != s.voters {
@@ -79,6 +82,7 @@ func TestFullDatabases(t *testing.T) {
 // TestRemovedDuringDefrag checks that the next member need not wait for the defragmentation of a member
 // that has been removed in the meantime.
 func TestRemovedDuringDefrag(t *testing.T) {
+	t.Parallel()
 	overlapped := false
 	s := scene{5, withDefrag, func(w *world, all []*machine) {
 		busy := func(m *machine) bool { return m.etcd.running && m.etcd.paused && w.now < m.defragUntil }
@@ -104,6 +108,7 @@ func TestRemovedDuringDefrag(t *testing.T) {
 // TestStaticJoinWhileFull checks that a listed node gets its vote back during the alarm, although etcd
 // cannot store which node the new member belongs to. The node stores that after the alarm.
 func TestStaticJoinWhileFull(t *testing.T) {
+	t.Parallel()
 	var m *machine
 	w := staticScene(false, func(w *world, all []*machine) {
 		w.fillAndCompact(97)

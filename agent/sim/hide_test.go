@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // TestHiddenFacts plays scenes while one source is hidden from one agent, for each source. The
 // agents are allowed to wait, but must not violate safety.
 func TestHiddenFacts(t *testing.T) {
+	t.Parallel()
 	for name, s := range map[string]scene{
 		"a node is replaced":               {3, nil, func(w *world, all []*machine) { w.groupTerminates(all[1]) }},
 		"a node leaves next to a hung one": nodeLeavesNextToHungVoter,
@@ -27,7 +29,7 @@ func TestHiddenFacts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for source := range model.NumSources {
+			for _, source := range sourcesToHide(t) {
 				for blind := range 2 { // the leader's agent, and another one
 					hidden := s
 					hidden.play = func(w *world, all []*machine) {
@@ -43,9 +45,23 @@ func TestHiddenFacts(t *testing.T) {
 	}
 }
 
+// sourcesToHide returns the sources that the simulator polls, or one of them in the short run.
+func sourcesToHide(t *testing.T) (sources []model.Source) {
+	if long.LeftOut(t) {
+		return []model.Source{model.SourceHealth}
+	}
+	for s := range model.NumSources {
+		if !slices.Contains(neverPolled, s) {
+			sources = append(sources, s)
+		}
+	}
+	return sources
+}
+
 // TestHookHiddenWithoutAWS hides the group from a terminating node, which then loses its connection to
 // AWS. The agent cannot know the hook's timeout, so it must not wait for a replacement or for the lock.
 func TestHookHiddenWithoutAWS(t *testing.T) {
+	t.Parallel()
 	left := false
 	w := scene{3, nil, func(w *world, all []*machine) {
 		m, member := all[1], all[1].disk.data.member
@@ -66,6 +82,8 @@ func TestHookHiddenWithoutAWS(t *testing.T) {
 // TestHidingFindsMistake checks that the random faults catch a policy that acts only because a fact
 // is missing.
 func TestHidingFindsMistake(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	v := Variant{Decide: stopUnknown}
 	for seed := range uint64(randomSeeds) {
 		if r := Run(Options{Seed: seed, Variant: &v}); slices.ContainsFunc(r.Violations, func(x Violation) bool { return x.Invariant == VoterRuns }) {

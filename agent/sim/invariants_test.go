@@ -35,6 +35,7 @@ var withoutVariant = map[Invariant][]Event{
 
 // TestInvariantsCanFail checks that each invariant has a broken policy or a test that violates it.
 func TestInvariantsCanFail(t *testing.T) {
+	t.Parallel()
 	// TestAudit checks that these invariants can fail.
 	violated := map[Invariant]bool{InputsKept: true, RecheckCorrect: true}
 	for _, v := range Variants() {
@@ -86,6 +87,7 @@ func invariants(t *testing.T) []Invariant {
 // TestAudit checks that the audit catches two broken policies: one changes its input, and one
 // changes its decision before the decision's Recheck time.
 func TestAudit(t *testing.T) {
+	t.Parallel()
 	type next = func(model.Config, model.State, model.View) (model.State, model.Decision)
 	for want, broken := range map[Invariant]next{
 		InputsKept: func(cfg model.Config, st model.State, v model.View) (model.State, model.Decision) {

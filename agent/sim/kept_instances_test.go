@@ -19,6 +19,7 @@ func hang(all ...*machine) {
 
 // TestMajorityHangs checks that etcd serves again without an operator, if the group terminates first.
 func TestMajorityHangs(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct{ account, policy, serves bool }{
 		"no setting":                 {false, false, true},
 		"the account's setting":      {true, false, false},
@@ -43,6 +44,7 @@ func TestMajorityHangs(t *testing.T) {
 // TestAdviceForKeptInstances checks that each node names the instances that the group keeps, and that the advice
 // brings etcd back.
 func TestAdviceForKeptInstances(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		voters, hung int
 		recovers     bool

@@ -12,6 +12,7 @@ import (
 // TestLastCopyAfterLeaving loses all voters just after a node has removed its member. That node has the only copy of
 // the newest writes, and must upload it long before its hook ends.
 func TestLastCopyAfterLeaving(t *testing.T) {
+	t.Parallel()
 	for name, begin := range map[string]func(*world, []*machine){
 		"the group is scaled to zero": func(w *world, _ []*machine) { w.group.resize(0) },
 		"the group shrinks":           func(w *world, all []*machine) { w.shrink(all[1]) },

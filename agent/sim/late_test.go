@@ -12,6 +12,7 @@ import (
 
 // TestLate delays a machine, the instance metadata, or what AWS shows of the group, by a minute or more.
 func TestLate(t *testing.T) {
+	t.Parallel()
 	checkStories(t, []story{{
 		name: "one node of the initial cluster boots a minute late", voters: 3,
 		broken: Variant{Name: "unreachable instances left out", View: withoutUnreachable},

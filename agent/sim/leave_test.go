@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // checkLeader fails the test if the cluster has lost its quorum, has no leader, or violates an
@@ -41,6 +42,7 @@ func (w *world) operatorAcquires(m *machine) {
 // TestTwoSpotInterruptions interrupts two of three Spot instances at the same time. Both members
 // must leave, even if something else delays their agents.
 func TestTwoSpotInterruptions(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name       string
 		skew       time.Duration // how far the clocks of the two machines are ahead
@@ -60,7 +62,7 @@ func TestTwoSpotInterruptions(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for seed := range uint64(12) {
+			for seed := range long.Repeats(t, 12) {
 				w := quietWorldWith(t, Options{Seed: seed}, 3)
 				two := w.notTerminated()[:2]
 				for _, m := range two {
@@ -100,7 +102,8 @@ func TestTwoSpotInterruptions(t *testing.T) {
 // the cluster, and the node must leave. On some seeds, the removed member has no tag, so the agents
 // recover the cluster without it.
 func TestRecoverWithRemovedMember(t *testing.T) {
-	for seed := range uint64(16) {
+	t.Parallel()
+	for seed := range long.Repeats(t, 16) {
 		w := quietWorldWith(t, Options{Seed: seed, Recover: true}, 3)
 		all := w.notTerminated()
 		survivor, removed := all[0], all[1]
@@ -144,7 +147,8 @@ func (w *world) hideNotice(m *machine, d time.Duration) {
 // their hooks have expired, and an operator holds the lock on the third node. The cluster must keep
 // its quorum.
 func TestTwoHooksWithoutAWS(t *testing.T) {
-	for seed := range uint64(12) {
+	t.Parallel()
+	for seed := range long.Repeats(t, 12) {
 		w := quietWorldWith(t, Options{Seed: seed}, 3)
 		all := w.notTerminated()
 		w.operatorAcquires(all[2])
@@ -166,10 +170,11 @@ func TestTwoHooksWithoutAWS(t *testing.T) {
 // TestZeroForAMoment scales the group to zero by mistake, and soon corrects the mistake. The last
 // voter must remain, so that new nodes can join its cluster.
 func TestZeroForAMoment(t *testing.T) {
+	t.Parallel()
 	for _, wait := range []time.Duration{30 * time.Second, 4 * time.Minute} {
 		t.Run(fmt.Sprint(wait), func(t *testing.T) {
 			t.Parallel()
-			for seed := range uint64(12) {
+			for seed := range long.Repeats(t, 12) {
 				w := quietWorldWith(t, Options{Seed: seed}, 3)
 				since := len(w.lines)
 				w.group.resize(0)
@@ -188,10 +193,11 @@ func TestZeroForAMoment(t *testing.T) {
 // TestScaledToZero checks that all instances terminate within minutes after the group was scaled to
 // zero, with or without a quorum.
 func TestScaledToZero(t *testing.T) {
+	t.Parallel()
 	for name, quorum := range map[string]bool{"with a quorum": true, "without a quorum": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for seed := range uint64(4) {
+			for seed := range long.Repeats(t, 4) {
 				w := quietWorldWith(t, Options{Seed: seed}, 3)
 				if !quorum {
 					for _, m := range w.notTerminated()[:2] {
@@ -217,7 +223,9 @@ func TestScaledToZero(t *testing.T) {
 // before it ends the cluster, so it stops etcd as soon as the others have left. Its final backup
 // must have all writes.
 func TestFinalBackupWithoutWait(t *testing.T) {
-	for seed := uint64(3); seed < 43; seed += 4 { // the worlds of these seeds have backups
+	t.Parallel()
+	for i := range long.Repeats(t, 10) {
+		seed := 3 + 4*i // the worlds of these seeds have backups
 		w := newWorld(Options{Seed: seed, Full: true, Audit: 7, Length: 24 * time.Hour, plan: quietPlan(3)})
 		w.cfg.ZeroWait, w.check.cfg.ZeroWait = 0, 0
 		w.run(10 * time.Minute)

@@ -33,6 +33,7 @@ var leaderLeavesCutFollowers = scene{3, nil, func(w *world, all []*machine) {
 }}
 
 func TestLinkStories(t *testing.T) {
+	t.Parallel()
 	blind := Variant{Name: "links ignored", View: ignoreLinks}
 	checkStories(t, []story{
 		{name: "the only voter that reaches both others leaves after the link is back", voters: 3, broken: blind,

@@ -12,6 +12,7 @@ import (
 // time, the cluster keeps its quorum. Otherwise it loses its quorum. This loss counts as avoidable
 // if the agents had enough time to leave.
 func TestAvoidableLoss(t *testing.T) {
+	t.Parallel()
 	stay := &Variant{Decide: func(_ model.Config, _ model.View, d *model.Decision) {
 		if d.Concern == model.ConcernLeave {
 			d.Action, d.Concern = nil, ""
@@ -58,6 +59,7 @@ func TestAvoidableLoss(t *testing.T) {
 
 // TestUnavoidableLoss has losses of the quorum that no agent could prevent, although the node works when it ends.
 func TestUnavoidableLoss(t *testing.T) {
+	t.Parallel()
 	for name, s := range map[string]scene{
 		"the agent stops its hung etcd for the last backup": {2, withBackups, func(w *world, all []*machine) {
 			w.forgetLock(all[1]) // the lock and the alarm keep the agents from restarting etcd

@@ -8,6 +8,7 @@ import (
 // TestOfferOfUnreachableNode loses two of three voters while the third is cut off, and lacks their last writes. A
 // new instance has a copy of a lost disk. The survivor cannot ask its agent, but must not leave that data behind.
 func TestOfferOfUnreachableNode(t *testing.T) {
+	t.Parallel()
 	w := scene{voters: 3, play: func(w *world, all []*machine) {
 		survivor := all[2]
 		survivor.side = 1

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 var (
@@ -48,6 +49,7 @@ func ignoreAbandon(_ model.Config, v *model.View) {
 // TestOutages checks that the cluster serves again in time, although EC2 never reports the failed
 // instances as terminated.
 func TestOutages(t *testing.T) {
+	t.Parallel()
 	const day = 20 * time.Hour
 	hangs := func(n int) func(*world, []*machine) {
 		return func(_ *world, all []*machine) { all[n].powerOff(); all[n].failHealthCheck() }
@@ -105,7 +107,7 @@ func TestOutages(t *testing.T) {
 					t.Errorf("the cluster also serves with the broken policy %q", broken.Name)
 				}
 			}
-			for seed := range uint64(3) {
+			for seed := range long.Repeats(t, 3) {
 				w, served := run(Options{Seed: seed})
 				if !served {
 					t.Errorf("seed %d: the cluster has no %d serving voters after %s", seed, c.voters, c.within)
@@ -121,6 +123,7 @@ func TestOutages(t *testing.T) {
 // TestOutageNeedsOperator checks that no recovery begins on its own while EC2 cannot search by tag,
 // although EC2 reports the lost voters as terminated.
 func TestOutageNeedsOperator(t *testing.T) {
+	t.Parallel()
 	w := scene{3, restoresFinal, func(w *world, all []*machine) {
 		for _, m := range all {
 			m.zone = 0
@@ -137,6 +140,7 @@ func TestOutageNeedsOperator(t *testing.T) {
 // TestRetainedAtFirstStart checks that an instance that never boots does not prevent the initial
 // cluster, although the group retains it.
 func TestRetainedAtFirstStart(t *testing.T) {
+	t.Parallel()
 	p := quietPlan(3)
 	p.retains, p.launchHook, p.expiresTo = true, 2*time.Minute, model.Abandon
 	w := newWorld(Options{Full: true, plan: p, Audit: 97, Length: 24 * time.Hour})
@@ -151,6 +155,7 @@ func TestRetainedAtFirstStart(t *testing.T) {
 // TestDiscardedWhenDecided checks that a fault justifies only the removals that an agent decides after
 // the fault has begun. A removal can take effect much later than its decision.
 func TestDiscardedWhenDecided(t *testing.T) {
+	t.Parallel()
 	w := &world{}
 	w.zoneOutages[1], w.zoneBack[1] = []window{{time.Minute, 2 * time.Minute}, {10 * time.Minute, 11 * time.Minute}}, 11*time.Minute
 	unhealthy := &machine{w: w, group: &group{}, unhealthy: true, unhealthyAt: 10 * time.Minute}

@@ -9,12 +9,15 @@ import (
 
 	"github.com/quorumd/quorumd/agent/core"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 var owner = flag.Bool("owner", false, "run the seed with an etcd that has an owner")
 
 // TestOwner runs seeds on which another program owns etcd.
 func TestOwner(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	runSeeds(t, Options{Owner: true})
 }
 
@@ -31,8 +34,9 @@ var ownersWork = regexp.MustCompile(`systemctl \w+ none|journalctl -u none|quoru
 
 // TestAdviceWithOwner checks each advice of some seeds, also with wrong data.
 func TestAdviceWithOwner(t *testing.T) {
+	t.Parallel()
 	advised := map[string]bool{}
-	for seed := range uint64(3) {
+	for seed := range long.Repeats(t, 3) {
 		w := newWorld(Options{Seed: seed, Owner: true, Length: 6 * time.Hour, Quiet: time.Hour}.withDefaults())
 		w.at(5*time.Hour, func() { w.anyMachine().damage(0) })
 		w.decided = func(_ model.View, work core.Work) {
@@ -59,6 +63,7 @@ func TestAdviceWithOwner(t *testing.T) {
 // TestOwnerChangesMembers checks that the agents follow the member list, and that a member without an agent
 // is no fault, and keeps no other node from rebooting.
 func TestOwnerChangesMembers(t *testing.T) {
+	t.Parallel()
 	steps := 0
 	w := staticScene(false, func(w *world, all []*machine) {
 		expect := func(when string, voters int) {

@@ -9,11 +9,14 @@ import (
 	"github.com/quorumd/quorumd/agent/core"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // TestPageNamesNoClient checks each status of some seeds for the ids of FleetLock clients, with which a reader of
 // the page could release the lock.
 func TestPageNamesNoClient(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	reasons := map[model.Reason]bool{}
 	for seed := uint64(0); !reasons[model.LockHeldByClient] || !reasons[model.AwaitSteadyState]; seed++ {
 		if seed == 20 {

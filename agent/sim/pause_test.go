@@ -36,6 +36,7 @@ var (
 // TestPause checks that no node reboots during a pause, that a node can leave, and that all nodes
 // reboot after the pause.
 func TestPause(t *testing.T) {
+	t.Parallel()
 	for name, setUp := range map[string]func(*world){"agent": withReboots, "FleetLock": withFleetLock} {
 		for _, hasEnd := range []bool{true, false} {
 			w := scene{3, setUp, func(w *world, all []*machine) {
@@ -67,6 +68,7 @@ func TestPause(t *testing.T) {
 // TestRebootUnderOperatorLock checks that an operator can reboot a node twice under one lock, during a
 // pause. A request from before the lock must not interrupt the operator's work.
 func TestRebootUnderOperatorLock(t *testing.T) {
+	t.Parallel()
 	w := scene{3, withReboots, func(w *world, all []*machine) {
 		m := all[0]
 		reboot := func(want int) {

@@ -10,10 +10,15 @@ import (
 // signal from systemd at once.
 const unitInterval = 100 * time.Millisecond
 
+// neverPolled are the sources that the simulator lacks.
+var neverPolled = []model.Source{model.SourceCertificates, model.SourceManifest, model.SourceRebooters, model.SourceLostState, model.SourceGateway}
+
 // pace changes how often the sources are polled.
 func (a *agent) pace(every [model.NumSources]time.Duration) {
-	every[model.SourceUnit], every[model.SourceCertificates], every[model.SourceManifest] = unitInterval, 0, 0
-	every[model.SourceRebooters], every[model.SourceLostState], every[model.SourceGateway] = 0, 0, 0
+	every[model.SourceUnit] = unitInterval
+	for _, s := range neverPolled {
+		every[s] = 0
+	}
 	if !a.w.disks.sampled {
 		every[model.SourceVitals] = 0
 	}

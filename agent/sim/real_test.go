@@ -18,6 +18,7 @@ import (
 // form a cluster. Then the group replaces the leader's instance, and the cluster must become
 // healthy again. The time is virtual, but goroutines wake in any order, so two runs can differ.
 func TestRealAgents(t *testing.T) {
+	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		began := time.Now()
 		ctx, stop := context.WithCancel(t.Context())

@@ -3,6 +3,8 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // TestLinkCutBetweenFollowers cuts the link between two members that both reach the leader, so that
@@ -10,6 +12,7 @@ import (
 // two could not elect a leader. The test also checks that RebootKeepsQuorum catches a policy that
 // sees neither the cut, nor that its own member is the leader.
 func TestLinkCutBetweenFollowers(t *testing.T) {
+	t.Parallel()
 	begin := func(t *testing.T, opt Options) (w *world, lead *machine, heal func()) {
 		w = quietWorldWith(t, opt, 3)
 		lead = w.current().host(w.current().leader)
@@ -25,11 +28,8 @@ func TestLinkCutBetweenFollowers(t *testing.T) {
 		return w, lead, func() { w.reconnect(others[0], others[1]) }
 	}
 	blind := Variant{View: leadWithoutLinks}
-	caught, seeds := 0, 20
-	if testing.Short() {
-		seeds = 4
-	}
-	for seed := range uint64(seeds) {
+	caught, seeds := uint64(0), long.Repeats(t, 20)
+	for seed := range seeds {
 		w, lead, heal := begin(t, Options{Seed: seed})
 		boot, since := lead.bootID(), len(w.lines)
 		if _, rebooted := w.until(30*time.Minute, func() bool { return lead.bootID() != boot }); rebooted {
@@ -59,6 +59,7 @@ func TestLinkCutBetweenFollowers(t *testing.T) {
 // TestHangAfterReboot lets etcd hang while its node still holds the lock for its reboot. The agent
 // must restart etcd and then release the lock, without a second reboot.
 func TestHangAfterReboot(t *testing.T) {
+	t.Parallel()
 	for name, setUp := range map[string]func(*world){"agent": withReboots, "FleetLock": withFleetLock} {
 		t.Run(name, func(t *testing.T) {
 			var m *machine

@@ -58,6 +58,7 @@ func (m *machine) advises(t *testing.T, text string) {
 // TestVolumeReplacedInRecovery replaces the builder's data volume with an old copy, after the
 // survivors have compared their logs. The other survivor now has the newest data.
 func TestVolumeReplacedInRecovery(t *testing.T) {
+	t.Parallel()
 	w := quietWorldWith(t, Options{Recover: true}, 5)
 	c, copies := w.current(), map[*machine]disk{}
 	c.saveIndex()
@@ -82,6 +83,7 @@ func TestVolumeReplacedInRecovery(t *testing.T) {
 // more writes than the survivor, so the new cluster must have these writes. If the node must
 // not use the backup, the report must count them as missing.
 func TestNewerBackup(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		mode model.RestoreMode
 		etcd string // the version of the backup
@@ -111,6 +113,7 @@ func TestNewerBackup(t *testing.T) {
 // TestBuilderFails lets the chosen survivor fail at different steps, so that the agents cannot
 // continue without an operator. The status must then say what to do, and this must help.
 func TestBuilderFails(t *testing.T) {
+	t.Parallel()
 	t.Run("it loses its data", func(t *testing.T) {
 		w := quietWorldWith(t, Options{Recover: true}, 5)
 		builder, _ := w.loseThreeOfFive(t)
@@ -147,6 +150,7 @@ func TestBuilderFails(t *testing.T) {
 // abandons it, and the other survivor starts a second new cluster. When the builder returns, it must
 // join that cluster.
 func TestAbandonBuilder(t *testing.T) {
+	t.Parallel()
 	w := quietWorldWith(t, Options{Recover: true}, 5)
 	old := w.current().id
 	builder, other := w.loseThreeOfFive(t)
@@ -174,6 +178,7 @@ func TestAbandonBuilder(t *testing.T) {
 // TestSurvivorHangs checks a survivor whose etcd does not show whether it knows a leader. Its status
 // must ask for an operator's permission, and the recovery must then succeed.
 func TestSurvivorHangs(t *testing.T) {
+	t.Parallel()
 	for _, n := range []int{3, 5} {
 		w := quietWorldWith(t, Options{Recover: true}, n)
 		c, all, since := w.current(), w.notTerminated(), len(w.lines)
@@ -193,6 +198,7 @@ func TestSurvivorHangs(t *testing.T) {
 // TestAbandonedHolder abandons an instance that holds the lock. The new cluster must release the
 // lock, because otherwise no node could reboot until EC2 terminates the instance.
 func TestAbandonedHolder(t *testing.T) {
+	t.Parallel()
 	w := quietWorldWith(t, Options{Recover: true}, 3)
 	c, all, since := w.current(), w.notTerminated(), len(w.lines)
 	all[1].agent.submit(model.Request{Kind: model.LockAcquire}, requestTimeout, nil)
@@ -247,6 +253,7 @@ func (w *world) returnInBuild(t *testing.T) {
 // this cluster later loses its quorum, the agents must not use what they read for the first
 // recovery.
 func TestZoneReturnsInBuild(t *testing.T) {
+	t.Parallel()
 	for _, n := range []int{3, 5} {
 		w := quietWorldWith(t, Options{Seed: 3, Recover: true}, n) // this seed has backups
 		c, all := w.current(), w.notTerminated()
@@ -264,6 +271,7 @@ func TestZoneReturnsInBuild(t *testing.T) {
 // TestZoneFailsAgain loses the zone that has returned, just after the builder has archived its new
 // data. The status must name the archive, because it has the only data that is left.
 func TestZoneFailsAgain(t *testing.T) {
+	t.Parallel()
 	w := quietWorldWith(t, Options{Recover: true}, 3)
 	all := w.notTerminated()
 	w.returnInBuild(t)

@@ -7,13 +7,15 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // TestOldVoterList checks a cluster of three voters that temporarily elects no leader. One agent
 // did not run while both other nodes were replaced, so its saved list has only terminated instances
 // besides its own. The agents must not replace the cluster, because all its voters still run.
 func TestOldVoterList(t *testing.T) {
-	for seed := range uint64(4) {
+	t.Parallel()
+	for seed := range long.Repeats(t, 4) {
 		w := quietWorldWith(t, Options{Seed: seed, Recover: true}, 3)
 		c := w.current()
 		old := c.host(c.leader)
@@ -71,7 +73,8 @@ func (w *world) recoversWithout(t *testing.T, lost ...*machine) {
 // promoted. Only the agent that promoted the learner has read the new member list. The other
 // remaining agent still knows enough voters for a quorum, but must also take part in the recovery.
 func TestRecoverAfterPromotion(t *testing.T) {
-	for seed := range uint64(4) {
+	t.Parallel()
+	for seed := range long.Repeats(t, 4) {
 		w := quietWorldWith(t, Options{Seed: seed, Recover: true}, 3)
 		c := w.current()
 		leader, voters := c.host(c.leader), w.notTerminated()
@@ -88,7 +91,8 @@ func TestRecoverAfterPromotion(t *testing.T) {
 // TestRecoverOnPromoted checks a learner that is promoted just before all other voters are
 // terminated. Its agent has not read the new member list, but must recover the cluster.
 func TestRecoverOnPromoted(t *testing.T) {
-	for seed := range uint64(4) {
+	t.Parallel()
+	for seed := range long.Repeats(t, 4) {
 		w := quietWorldWith(t, Options{Seed: seed, Recover: true}, 1)
 		c, old := w.current(), w.notTerminated()[0]
 		w.group.resize(2)
@@ -104,7 +108,8 @@ func TestRecoverOnPromoted(t *testing.T) {
 // cluster. When the power returns, the other two start their old cluster, but must soon join the
 // new one. On odd seeds, the third node was replaced before that.
 func TestAbandonZone(t *testing.T) {
-	for seed := range uint64(4) {
+	t.Parallel()
+	for seed := range long.Repeats(t, 4) {
 		w := quietWorldWith(t, Options{Seed: seed, Recover: true}, 3)
 		all, old := w.notTerminated(), w.current().id
 		since, ids := len(w.lines), []string{}
@@ -148,7 +153,8 @@ func TestAbandonZone(t *testing.T) {
 // other two nodes recover the cluster, or just after that. In the end, all nodes must be in the
 // same cluster.
 func TestZoneReturns(t *testing.T) {
-	for seed := range uint64(16) {
+	t.Parallel()
+	for seed := range long.Repeats(t, 16) {
 		w := quietWorldWith(t, Options{Seed: seed, Recover: true}, 5)
 		all, since, ids := w.notTerminated(), len(w.lines), ""
 		for _, m := range all[2:] {
@@ -178,7 +184,8 @@ func TestZoneReturns(t *testing.T) {
 // After three of five voters are terminated, they must wait. When the operator allows the recovery
 // on one of the two remaining nodes, the other node must take part, too.
 func TestRecoverWithPermission(t *testing.T) {
-	for seed := range uint64(4) {
+	t.Parallel()
+	for seed := range long.Repeats(t, 4) {
 		w := quietWorldWith(t, Options{Seed: seed, Recover: true}, 5)
 		all, old := w.notTerminated(), w.current().id
 		w.cfg.RecoverAsk = true
@@ -210,6 +217,7 @@ func TestRecoverWithPermission(t *testing.T) {
 // TestOlderEtcdOnRecoveredData checks that no new cluster replaces the lost one while the survivor's etcd
 // is too old for the data, and that the recovery continues after an upgrade.
 func TestOlderEtcdOnRecoveredData(t *testing.T) {
+	t.Parallel()
 	w := scene{3, func(w *world) { w.cfg.Recover, w.etcds.secret = true, false }, func(w *world, all []*machine) {
 		all[0].version.Minor--
 		lose(all[1:]...)

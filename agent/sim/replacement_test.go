@@ -11,6 +11,7 @@ import (
 // TestReplacedAfterTermination uses a group that launches a replacement only after the old instance has
 // ended. A leaving node must not wait for that replacement.
 func TestReplacedAfterTermination(t *testing.T) {
+	t.Parallel()
 	launchesLate := func(w *world) error { w.plan.launchBefore = false; return nil }
 	checkStories(t, []story{{
 		name: "the leader replaced", voters: 3, before: launchesLate,
@@ -53,6 +54,7 @@ func lastVoterLeaves(_ model.Config, v model.View, d *model.Decision) {
 // TestRollingUpdate terminates one instance after the other. The cluster must have three voters all the
 // time.
 func TestRollingUpdate(t *testing.T) {
+	t.Parallel()
 	noWait := Variant{Name: "leaves before its replacement has joined", Config: func(c *model.Config) { c.ReplacementWait = 0 }}
 	checkStories(t, []story{
 		// CloudFormation continues as soon as a new instance is in service, even if an old one is still leaving.

@@ -26,6 +26,7 @@ func (w *world) firstWith(what string, ok func(*machine) bool) (found *machine, 
 
 // TestChangesWhileForming changes a group of three while its agents agree on the initial cluster.
 func TestChangesWhileForming(t *testing.T) {
+	t.Parallel()
 	after := func(saved func(*model.Proposal) bool, change func(*world, *machine)) func(*world) error {
 		return func(w *world) error {
 			w.group.resize(3)
@@ -58,6 +59,7 @@ func TestChangesWhileForming(t *testing.T) {
 
 // TestGroupChanges resizes a healthy group of three, and terminates several of its instances at once.
 func TestGroupChanges(t *testing.T) {
+	t.Parallel()
 	andBack := func(n int) func(*world, []*machine) error {
 		return func(w *world, _ []*machine) error {
 			w.group.resize(n)
@@ -83,6 +85,7 @@ func TestGroupChanges(t *testing.T) {
 
 // TestTerminatedWhileJoining terminates a fourth node after each step of its join. It must leave no member behind.
 func TestTerminatedWhileJoining(t *testing.T) {
+	t.Parallel()
 	keepsMembers := never("removes no member", func(model.RemoveMember) bool { return true })
 	keepsHooks := never("completes no hook", func(model.CompleteHook) bool { return true })
 	var stories []story

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // The scenes in which an operator restores a backup from before the last restore.
@@ -38,9 +39,10 @@ func (w *world) restoreOlder(skew time.Duration) {
 // TestRevisionRises checks that a third cluster with the data of the first one serves, and begins above
 // the second one.
 func TestRevisionRises(t *testing.T) {
+	t.Parallel()
 	for name, s := range map[string]scene{"right clock": olderBackupIsRestored, "clock a day behind": clockIsBehindInRestore} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(3) {
+			for seed := range long.Repeats(t, 3) {
 				w := s.run(Options{Seed: seed})
 				w.checkInvariants(t, 0)
 				served := slices.DeleteFunc(slices.Clone(w.clusters), func(c *cluster) bool { return c.origin.unused })

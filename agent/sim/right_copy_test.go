@@ -81,6 +81,7 @@ func setUp(f func(*world)) func(*world) error { return func(w *world) error { f(
 
 // TestRightCopy checks that no step of the agents spreads wrong data, or loses the right data.
 func TestRightCopy(t *testing.T) {
+	t.Parallel()
 	uncompared := variantNamed("reboot without a comparison")
 	// repairedFirst lets a value go wrong on the leader, just before a follower would stop its etcd.
 	repairedFirst := func(cause func(*world, *machine), stopped func(*machine) bool) func(*world, []*machine) error {
@@ -123,6 +124,7 @@ func TestRightCopy(t *testing.T) {
 
 // TestNewMemberBecomesWitness checks that the agents repair a voter on their own after the other two were replaced.
 func TestNewMemberBecomesWitness(t *testing.T) {
+	t.Parallel()
 	var first []model.MemberID
 	w := scene{3, asInit, func(w *world, all []*machine) {
 		first = w.current().list.Voters()
@@ -139,6 +141,7 @@ func TestNewMemberBecomesWitness(t *testing.T) {
 // TestDisputeOutlastsMissedVoter lets a majority confirm one side of a dispute, in a comparison that misses the
 // other side. That voter leads, so no node may join before it has been compared.
 func TestDisputeOutlastsMissedVoter(t *testing.T) {
+	t.Parallel()
 	w := scene{3, asInit, func(w *world, all []*machine) {
 		leader, missed := all[0], all[1]
 		missed.hashes.failsUntil = w.now + time.Hour
@@ -161,6 +164,7 @@ func TestDisputeOutlastsMissedVoter(t *testing.T) {
 // TestLastRightCopyOutlastsFault terminates the node with the last right copy, which then has a fault for a minute. Its
 // voter must stay until an operator has chosen a copy.
 func TestLastRightCopyOutlastsFault(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]func(*machine){
 		"etcd is down":      func(m *machine) { m.crashEvery(time.Second, m.w.now+time.Minute) },
 		"the agent is down": func(m *machine) { m.restartAgent(time.Minute) },

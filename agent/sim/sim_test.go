@@ -15,6 +15,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/explain"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 var (
@@ -50,7 +51,7 @@ func TestMain(m *testing.M) {
 func report(t *testing.T, r Result) {
 	t.Helper()
 	test, _, _ := strings.Cut(t.Name(), "/")
-	reportWith(t, r, "go test ./agent/sim -run '^"+test+"$' -v")
+	reportWith(t, r, "make test-all PACKAGES=./agent/sim RUN="+test+" FLAGS=-v")
 }
 
 // reportWith is like report, with the command that repeats the run.
@@ -69,12 +70,14 @@ func reportWith(t *testing.T, r Result, again string) {
 
 // replay returns the command that runs one random seed again.
 func replay(o Options) string {
-	return fmt.Sprintf("go test ./agent/sim -run '^TestSeeds$' -seed %d -recovery=%t -restore=%t -static=%t -owner=%t -follow=%t -dense=%t -v",
+	return fmt.Sprintf("make replay FLAGS='-seed %d -recovery=%t -restore=%t -static=%t -owner=%t -follow=%t -dense=%t'",
 		o.Seed, o.Recover, o.Restore, o.Static, o.Owner, o.Follow, o.DenseData)
 }
 
 // TestSeeds runs the real policy on many seeds, for one virtual day on each seed.
 func TestSeeds(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	if *oneSeed >= 0 {
 		r := Run(Options{Seed: uint64(*oneSeed), Full: testing.Verbose(), Recover: *recovery, Restore: *restore, Static: *static, Owner: *owner, Follow: *follow, DenseData: isDense(uint64(*oneSeed))})
 		if len(r.Violations) == 0 {
@@ -229,11 +232,15 @@ func BenchmarkDay(b *testing.B) {
 // TestRecovery runs seeds on which EC2 terminates most instances at once, or a member is cut off
 // while all others are replaced.
 func TestRecovery(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	runSeeds(t, Options{Recover: true})
 }
 
 // TestRestore runs seeds on which all instances are lost at the end. Operators then restore a
 // snapshot.
 func TestRestore(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	runSeeds(t, Options{Restore: true})
 }

@@ -28,6 +28,7 @@ var (
 
 // TestSlowMembers counts the moves of the leadership. No etcd may restart because of a slow disk.
 func TestSlowMembers(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		scene
 		least, most int
@@ -88,6 +89,7 @@ func TestSlowMembers(t *testing.T) {
 
 // TestNextLeader lets the leader leave while the follower that would win a tie is a bad choice.
 func TestNextLeader(t *testing.T) {
+	t.Parallel()
 	avoids := func(harm func(*world, *machine)) func(*world, []*machine) error {
 		return func(w *world, all []*machine) error {
 			c, old := w.current(), all[0].memberID()

@@ -45,6 +45,7 @@ func (w *world) backupsContinue() error {
 }
 
 func TestSpaceStories(t *testing.T) {
+	t.Parallel()
 	broken := Variant{Name: "free space ignored", Disk: ignoreFreeSpace}
 	checkStories(t, []story{{
 		name: "backups that must stay fill one disk after the other", voters: 3, broken: broken,
@@ -91,6 +92,7 @@ func TestSpaceStories(t *testing.T) {
 
 // TestFullDisk checks the world: etcd ends on a full disk, its agent sees why, and it runs again with space.
 func TestFullDisk(t *testing.T) {
+	t.Parallel()
 	w, err := story{voters: 3, play: func(w *world, all []*machine) error {
 		m := all[1]
 		m.disk.space.other = m.freeSpace()

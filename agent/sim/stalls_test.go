@@ -48,6 +48,7 @@ func (all stalls) missingFrom(r Result) stalls {
 
 // TestStallsExcuseLittle checks that an entry excuses only its own violation, and never one of safety.
 func TestStallsExcuseLittle(t *testing.T) {
+	t.Parallel()
 	listed := stalls{{"TestRecovery", 4, HookInTime, time.Hour, "a cause"}, {"TestRecovery", 4, QuorumKept, time.Hour, "a cause"}}
 	run := Options{Seed: 4, Recover: true}
 	for _, c := range []struct {

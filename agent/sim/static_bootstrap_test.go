@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/core"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // emptyScene returns a scene that begins when three nodes have been without data for an hour. If
@@ -87,6 +88,7 @@ func wantClusters(t *testing.T, name string, w *world, want int) {
 
 // TestBootstrapScenes checks how many clusters the real policy starts. The seed 3 has a backup store.
 func TestBootstrapScenes(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		scene
 		want int
@@ -100,7 +102,7 @@ func TestBootstrapScenes(t *testing.T) {
 		"a list differs":         {bootstrapWithOtherList, 0},
 		"the other data are off": {bootstrapOnNewMachine, 0},
 	} {
-		for seed := range uint64(4) {
+		for seed := range long.Repeats(t, 4) {
 			wantClusters(t, fmt.Sprint(name, ", seed ", seed), c.run(Options{Seed: seed, Static: true}), c.want)
 		}
 	}
@@ -109,12 +111,13 @@ func TestBootstrapScenes(t *testing.T) {
 // TestBootstrapSurvivesCrashes ends an agent before and after each action of the command, on the founder
 // and on another node. The command then runs again on the third node. Exactly one cluster must result.
 func TestBootstrapSurvivesCrashes(t *testing.T) {
+	t.Parallel()
 	steps := [][]string{
 		{"cluster proposed", "cluster agreed", "answer-request", "write-fence", "build-empty", "cluster built", "start-etcd"},
 		{"agreement", "write-fence"},
 	}
 	for node, all := range steps {
-		for _, step := range all {
+		for _, step := range long.First(t, all) {
 			for _, after := range []bool{false, true} {
 				for _, withState := range []bool{false, true} {
 					name, crashed := fmt.Sprintf("node %d, %s, after it: %t, with new disks: %t", node, step, after, withState), false
@@ -158,6 +161,8 @@ func stepName(a model.Action) string {
 
 // TestSeedsBeginEmpty checks that the operator of some seeds starts the first cluster with the command.
 func TestSeedsBeginEmpty(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	for _, follow := range []bool{false, true} {
 		o := Options{Static: true, Follow: follow, Length: 3 * time.Hour, Quiet: 6 * time.Hour, Audit: 97}
 		for newWorld(o).current() != nil {

@@ -60,6 +60,7 @@ func init() {
 // TestStaticRemove shrinks five nodes to three. After each story, both machines run with their old list and disk for
 // an hour. The cluster must then have three voters, and a free lock.
 func TestStaticRemove(t *testing.T) {
+	t.Parallel()
 	for name, story := range map[string]func(w *world, a, b, d, e *machine){
 		"both run, and one leads": func(w *world, a, _, d, e *machine) {
 			w.unlist(d, e)
@@ -120,6 +121,7 @@ func TestStaticRemove(t *testing.T) {
 // TestAdviceRemovesLostNode replaces a lost machine by one with another name. The successor can only join after the
 // operator has followed the advice.
 func TestAdviceRemovesLostNode(t *testing.T) {
+	t.Parallel()
 	var advice error
 	w := staticScene(false, func(w *world, all []*machine) {
 		w.takeFromList(all[2])

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 var (
@@ -17,6 +18,8 @@ var (
 
 // TestStatic runs seeds on the platform static, for three virtual days on each seed.
 func TestStatic(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	runSeeds(t, Options{Static: true})
 }
 
@@ -108,6 +111,7 @@ func init() { maps.Copy(caughtIn, staticCaughtIn) }
 // TestStaticNameIsUsedAgain checks that a new machine joins without an operator, under the name of the
 // one that it replaces, and that the old machine can take that place again.
 func TestStaticNameIsUsedAgain(t *testing.T) {
+	t.Parallel()
 	joined := 0
 	w := staticScene(false, func(w *world, all []*machine) {
 		m, old := all[1], all[1].disk
@@ -130,6 +134,7 @@ func TestStaticNameIsUsedAgain(t *testing.T) {
 // know whether that is the voter's only data. So it must keep the data until the voter serves again, or
 // is removed.
 func TestStaticDiskOfAnotherNode(t *testing.T) {
+	t.Parallel()
 	for name, end := range map[string]func(w *world, owner *machine){
 		"the voter serves":     func(w *world, _ *machine) { w.wait(time.Hour) },
 		"the voter is removed": func(_ *world, owner *machine) { owner.removeByHand() },
@@ -164,6 +169,7 @@ func TestStaticDiskOfAnotherNode(t *testing.T) {
 // TestAddressAfterSkippedPolls checks the simulator itself: an agent must still know the address of a
 // listed node without a member after a long time in which its list has not changed.
 func TestAddressAfterSkippedPolls(t *testing.T) {
+	t.Parallel()
 	var known, want []string
 	staticScene(false, func(w *world, all []*machine) {
 		w.addMachine(nil)

@@ -40,6 +40,7 @@ func warnOfLostBackups(all []*machine) (n int) {
 // TestStoreLosesFiles loses all nodes some minutes after the store has lost files. The regular snapshots are rare, so
 // only a new range can save the writes.
 func TestStoreLosesFiles(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]func(*world){"a segment": segmentIsLost, "all files": storeIsEmptied} {
 		t.Run(name, func(t *testing.T) {
 			w := scene{3, withStoredLog, func(w *world, all []*machine) {
@@ -67,6 +68,7 @@ func TestStoreLosesFiles(t *testing.T) {
 // TestStoreKeepsLosingFiles empties the store again and again. The agents must stop their snapshots and warn. When the
 // store works again, the next regular snapshot must be enough.
 func TestStoreKeepsLosingFiles(t *testing.T) {
+	t.Parallel()
 	w := scene{3, withStoredLog, func(w *world, all []*machine) {
 		snapshots := 0
 		storeIsEmptied(w)

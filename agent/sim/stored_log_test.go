@@ -57,6 +57,7 @@ func survivorBehindLog(damaged bool) scene {
 
 // TestRecoveryWithLog checks with which data each recovery continues, and what its record says.
 func TestRecoveryWithLog(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		scene         scene
 		snapshot, log bool

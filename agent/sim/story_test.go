@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // story is a named scenario that tests one rule. It begins with a healthy cluster, and must end with
@@ -32,7 +33,7 @@ func checkStories(t *testing.T, stories []story) {
 	for _, s := range stories {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			for seed := range uint64(storySeeds) {
+			for seed := range long.Repeats(t, storySeeds) {
 				if w, err := s.run(Options{Seed: seed}); err != nil {
 					for _, l := range w.lines {
 						t.Log(l)

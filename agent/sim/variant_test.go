@@ -167,6 +167,7 @@ const (
 // TestVariants checks that each broken policy violates the intended invariant. Under the same
 // faults, the real policy must violate neither that invariant nor safety.
 func TestVariants(t *testing.T) {
+	t.Parallel()
 	for _, v := range Variants() {
 		t.Run(v.Name, func(t *testing.T) {
 			t.Parallel()

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // restoresFinal makes new nodes restore a final backup on their own.
@@ -152,6 +153,7 @@ func allVolumesReturn(reset bool) scene {
 // TestNewestDataServes checks that the group serves the newest data again in each scene, and that no
 // operator has to correct the tag.
 func TestNewestDataServes(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		scene
 		clusters int // how many clusters have started in the end
@@ -171,7 +173,7 @@ func TestNewestDataServes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for seed := range uint64(5) {
+			for seed := range long.Repeats(t, 5) {
 				w := c.run(Options{Seed: seed})
 				w.settles(time.Hour)
 				first, last := w.clusters[0], w.current()
@@ -187,6 +189,7 @@ func TestNewestDataServes(t *testing.T) {
 
 // TestLostTagExcuseEnds checks that a deleted tag excuses a new cluster only while it is missing.
 func TestLostTagExcuseEnds(t *testing.T) {
+	t.Parallel()
 	w := scene{3, nil, func(w *world, _ []*machine) {
 		if w.deleteTag(); w.tags.changedFor != w.current() {
 			t.Error("the deleted tag excuses no new cluster, want an excuse")
@@ -200,6 +203,7 @@ func TestLostTagExcuseEnds(t *testing.T) {
 // TestTagOfNodeWithoutData checks that no empty cluster starts if the only witness is the tag of an
 // instance that began to join just before all members were lost.
 func TestTagOfNodeWithoutData(t *testing.T) {
+	t.Parallel()
 	w := scene{1, nil, func(w *world, all []*machine) {
 		w.group.resize(2)
 		w.when(func() bool { return len(w.machines) == 2 && w.machines[1].tag.value != 0 }, func() { lose(all...) })
@@ -215,6 +219,7 @@ func TestTagOfNodeWithoutData(t *testing.T) {
 // TestReturnedVolumeAtZero checks that a node with a returned volume saves the data and ends when the
 // group is scaled to zero, whether its instance waits in the launch hook or in the terminate hook.
 func TestReturnedVolumeAtZero(t *testing.T) {
+	t.Parallel()
 	for _, terminating := range []bool{false, true} {
 		w := scene{3, func(w *world) { restoresFinal(w); w.volumesKept = true }, func(w *world, all []*machine) {
 			all[0].keepVolume()

@@ -25,6 +25,7 @@ var (
 // TestWrongEtcd checks that the agents stop each wrong etcd, and that the cluster becomes complete
 // after an operator has repaired the units.
 func TestWrongEtcd(t *testing.T) {
+	t.Parallel()
 	for name, s := range map[string]scene{"first members": firstMembersIgnoreSettings, "learner": learnerIgnoresSettings, "voter": voterIgnoresSettings} {
 		t.Run(name, func(t *testing.T) {
 			w := s.run(Options{Seed: 1})
