@@ -32,6 +32,7 @@ func TestMain(m *testing.M) {
 // the snapshot, even if etcd was killed. While etcd runs, Export must return an error. While Export
 // reads the data, etcd must not start.
 func TestExport(t *testing.T) {
+	t.Parallel()
 	ctx := withTimeout(t)
 	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
 	m := cl.Member("i-a")
