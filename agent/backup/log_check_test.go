@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // namesOnly is a storage whose log has only the sorted names of files. Like MinIO with versioning, it still lists the
@@ -73,6 +74,7 @@ func weekOfLog(t *testing.T, entries uint64, deleted int) (*Store, *namesOnly) {
 // TestWeekOfLog counts the requests for a takeover, and for both ends of a range, with and without a week of deleted
 // segments.
 func TestWeekOfLog(t *testing.T) {
+	long.Test(t)
 	for _, entries := range []uint64{2, 1000, 8000} {
 		for _, deleted := range []int{0, week} {
 			s, files := weekOfLog(t, entries, deleted)
@@ -103,6 +105,7 @@ func TestEmptiedLog(t *testing.T) {
 // TestCheckOfWeek needs three requests for each check. The checks of about an hour must find a segment that is missing
 // anywhere, but the deletion of the oldest ones is no hole.
 func TestCheckOfWeek(t *testing.T) {
+	long.Test(t)
 	for _, missing := range []int{-1, 999, 1000, week - 200} {
 		s, files := weekOfLog(t, 10, 0)
 		r, err := s.NewestRange(t.Context(), 1)

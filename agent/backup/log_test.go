@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/logentry"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // logBegan is long ago, because PruneLog also trusts the times of files.
@@ -112,6 +113,7 @@ func addBase(t *testing.T, s *Store, cluster, hour uint64) {
 // TestPruneLog runs both retentions for 12 days. The last 3 days must always be restorable, and the log
 // must not grow, although only two snapshots stay on their own account.
 func TestPruneLog(t *testing.T) {
+	long.Test(t)
 	const keep, step = 72, 6
 	s, _ := emptyStore(t)
 	r := LogRange{}.Next(1, logBegan)

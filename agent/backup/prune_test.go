@@ -21,6 +21,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/kit/bubble"
+	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
@@ -206,6 +207,7 @@ func isCorrupt(s *Snapshot) { s.Mark = MarkAlarm }
 // cluster is recovered in March, and continues from a final backup in December. A staging copy uses
 // the same store.
 func TestYearOfBackups(t *testing.T) {
+	long.Test(t)
 	inMemory(t, func(s *shelf) {
 		t := s.t
 		const first, second, third, staging, chainOfCopy model.ClusterID = 0xa, 0xb, 0xc, 0x5, 0x4

@@ -16,6 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
@@ -24,6 +25,7 @@ const rebooting = model.LockForReboot
 // TestLock runs all tests of the lock. Each test runs for the group of members, which read the
 // whole queue, and for a group of workers, which do not.
 func TestLock(t *testing.T) {
+	long.Keep(t)
 	t.Parallel()
 	cl := etcdproc.Start(t, abc, etcdproc.Options{})
 	for name, f := range map[string]func(*testing.T, *lockTest){

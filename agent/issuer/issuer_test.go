@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/test/kit/bubble"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 var epoch = time.Date(2026, 11, 22, 10, 0, 0, 0, time.UTC)
@@ -145,6 +146,7 @@ func (n *node) checkAccepts(other *node, now time.Time) error {
 // reboot, their clocks are wrong for some time, and AWS sometimes does not respond. Nodes that run
 // with a correct clock must always accept each other's certificates.
 func TestHour(t *testing.T) {
+	long.Test(t)
 	const life, every = time.Minute, 5 * time.Second // Run checks the files 12 times in each lifetime
 	random := rand.New(rand.NewPCG(1, 2))
 	s := &store{}

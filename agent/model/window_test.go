@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 func zoneOf(t *testing.T, name string) *time.Location {
@@ -156,7 +158,7 @@ func (k *walker) isOpen(t time.Time) bool {
 // clock changes and at other times.
 func TestWindowsAgainstModel(t *testing.T) {
 	rounds := 60
-	if testing.Short() {
+	if long.LeftOut(t) {
 		rounds = 15
 	}
 	zones := []*time.Location{nil}

@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // findPromtool returns the path of promtool. If promtool is not installed on this machine,
@@ -35,6 +36,7 @@ func findPromtool(t *testing.T) string {
 }
 
 func TestAlerts(t *testing.T) {
+	long.Test(t)
 	promtool := findPromtool(t)
 	// promtool reads these files, but go test does not know that. Open them here, so that go test does
 	// not use a cached result after a change.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // leaderlessFleet simulates three agents whose etcd members never elect a leader.
@@ -121,6 +122,7 @@ func (f *leaderlessFleet) secondRound() bool {
 // The others then agree on another plan. When the killed agent runs again, the agents must not wait
 // for the old plan until a timeout, and no member must restart twice.
 func TestKilledProposer(t *testing.T) {
+	long.Test(t)
 	// The map lower gets the key true if the killed agent's plan has a lower id than the other plan,
 	// and the key false if it has a higher id. Both must happen in the 40 variants.
 	lower := map[bool]bool{}

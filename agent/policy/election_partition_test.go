@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // TestMinorityNeverRestarts checks a node on the smaller side of a network partition. The node must
@@ -14,6 +15,7 @@ import (
 // field apart has the members' states that this node observes during the partition. The field
 // healed has the states after the partition.
 func TestMinorityNeverRestarts(t *testing.T) {
+	long.Test(t)
 	for name, c := range map[string]struct {
 		apart, healed []know.MemberState
 		want          model.Reason

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // reportFor has, for each state of a member, a report of its agent that shows this state.
@@ -219,6 +220,7 @@ func TestMajorityStaysLost(t *testing.T) {
 //   - A majority of the members, including this node's, has no leader or does not respond.
 //   - No member serves, knows a leader or has an inconclusive state.
 func TestRestartHelpsAgainstModel(t *testing.T) {
+	long.Test(t)
 	all := []know.MemberState{know.NoReport, know.Serving, know.KnowsLeader, know.Leaderless, know.Unresponsive, know.Starting, know.Inconclusive}
 	model := func(states []know.MemberState) bool {
 		stuck := 0

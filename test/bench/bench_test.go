@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
@@ -102,9 +103,7 @@ func TestProc(t *testing.T) {
 
 // TestReplaceBare checks that replaceBare replaces the only member of a cluster without agents.
 func TestReplaceBare(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes ten seconds")
-	}
+	long.Test(t)
 	dir, err := checkout.Etcd(t.Context(), "3.6", t.Output())
 	if err != nil {
 		t.Fatal(err)

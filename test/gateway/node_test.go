@@ -21,6 +21,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 	"github.com/quorumd/quorumd/units"
@@ -48,6 +49,7 @@ type node struct {
 // newNode forms a cluster without authentication. The agent issues certificates with the given life, or uses the
 // operator's if it is 0. env has further settings of the agent.
 func newNode(t *testing.T, issued time.Duration, env ...string) node {
+	long.Test(t)
 	t.Parallel()
 	bin, err := programs()
 	if err != nil {

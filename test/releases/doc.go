@@ -15,9 +15,9 @@
 // Never edit these files. If a test fails, add the old name to the table of its kind, or read the
 // old format again.
 //
-//	make test PACKAGES=./test/releases    check the recorded releases against this checkout
-//	make upgrade                          upgrade a fleet from each release
-//	make record-release RELEASE=v1.2.3    record a release
+//	make test-all PACKAGES=./test/releases  check the recorded releases against this checkout
+//	make upgrade                            upgrade a fleet from each release
+//	make record-release RELEASE=v1.2.3      record a release
 //
 // With the flag -against COMMIT, TestOffers, TestGoNames and TestUpgrade check that commit instead of the
 // checkout. Building a commit needs the history of the repository.

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 )
@@ -36,6 +37,7 @@ var needsAgent = regexp.MustCompile(`^(route|metric|json (\w+/|status|lock|healt
 
 // TestOffers checks that everything that a release has offered still works.
 func TestOffers(t *testing.T) {
+	long.Test(t)
 	b := candidate(t)
 	present := b.declared(t)
 	wanted := map[string][]string{} // the releases of each offer

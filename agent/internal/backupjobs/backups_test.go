@@ -20,6 +20,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/world/etcdproc"
 	"github.com/quorumd/quorumd/test/world/s3proc"
 )
@@ -28,6 +29,7 @@ import (
 // upload nothing. The final backup must contain all writes of the stopped etcd. It must no longer
 // count as final after etcd has started again.
 func TestBackups(t *testing.T) {
+	long.Keep(t)
 	s3 := s3proc.Start(t)
 	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
 	m := cl.Member("i-a")

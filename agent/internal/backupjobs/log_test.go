@@ -20,6 +20,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/logentry"
 	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
@@ -51,6 +52,7 @@ func (l *logLab) mixed(root, app *clientv3.Client, round int) int64 {
 
 // TestLogIsExact restores each of several moments from S3, after takeovers and with two uploaders at once.
 func TestLogIsExact(t *testing.T) {
+	long.Keep(t)
 	s3proc.Start(t)
 	l := newLogLab(t, 3)
 	l.useStore("s3://" + s3proc.Bucket + "/etcd")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/issuer"
+	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/kit/seeds"
 )
 
@@ -32,6 +33,7 @@ type operator struct {
 // TestRandomSteps compares what the agents report with the certificates that connect, after each step.
 // TestStaticCARandom in test/e2e does that with the real commands and the real etcd.
 func TestRandomSteps(t *testing.T) {
+	long.Test(t)
 	for n := range *orders {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			o := &operator{cluster: &cluster{t: t}, rand: seeds.Rand(t.Name()), dir: newFile(t, must(issuer.NewCA("etcd", time.Now()))), has: map[*member]int{}}

@@ -25,11 +25,12 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/kit/result"
 )
 
 // version is the etcd version of clusters without Options.Version. To run tests with another
-// version, use for example: go test ./agent/etcd/... -etcd 3.5
+// version, use for example: make etcd-versions VERSIONS=3.5
 var version = flag.String("etcd", "3.6", "minor version of etcd, a directory of test/etcd")
 
 // Options apply to all members of a cluster.
@@ -74,9 +75,10 @@ type Member struct {
 	proc    *process // nil when not running
 }
 
-// New returns a cluster without members.
+// New returns a cluster without members. The short run skips the test, unless it has called [long.Keep].
 func New(tb testing.TB, opts Options) *Cluster {
 	tb.Helper()
+	long.Test(tb)
 	if opts.Version == "" {
 		opts.Version = *version
 	}
@@ -335,6 +337,7 @@ func spawn(bin string, args []string, log string) (*process, error) {
 	p := &process{cmd: exec.Command(bin, args...), done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = out, out
 	p.cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=/nonexistent"} // without the caller's ETCD_* variables
+	p.cmd.Env = append(p.cmd.Env, "GOMAXPROCS=1", "GOGC=400")              // saves processor time
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	started := make(chan error, 1)
 	go func() {

@@ -15,6 +15,7 @@ import (
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/world/moto"
 )
 
@@ -104,9 +105,7 @@ var onlyOurs = map[string]bool{
 // TestMoto sends the same calls to moto and fakeaws, and compares the error codes, the selected
 // values and the structure of the responses.
 func TestMoto(t *testing.T) {
-	if testing.Short() {
-		t.Skip("this test starts processes, so it does not run with -short")
-	}
+	long.Test(t)
 	g := groupWithoutHooks(3)
 	g.Min, g.Max = 1, 5
 	ours := newRig(t, Config{}, g)

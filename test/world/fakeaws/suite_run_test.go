@@ -19,6 +19,7 @@ import (
 	"github.com/aws/smithy-go"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/world/moto"
 )
 
@@ -59,9 +60,7 @@ func TestSuiteCommandLine(t *testing.T) {
 // transcript runs the suite with the SDK for Go, and returns the responses.
 func transcript(t *testing.T) []string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("this test starts processes, so it does not run with -short")
-	}
+	long.Test(t)
 	r := newSuiteRig(t)
 	return r.runSteps(suite(), func(step) client { return r.sdk() })
 }

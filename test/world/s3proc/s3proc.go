@@ -25,6 +25,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // Bucket is the name of the server's bucket, which is empty at first.
@@ -95,9 +96,10 @@ func launch(ctx context.Context, progress io.Writer) (cmd *exec.Cmd, stdin io.Cl
 }
 
 // Start starts a server, and stops it when the test ends. Start sets environment variables of this
-// process, so the test must not be parallel.
+// process, so the test must not be parallel. The short run skips the test.
 func Start(tb testing.TB) *Server {
 	tb.Helper()
+	long.Test(tb)
 	cmd, stdin, at, err := launch(tb.Context(), os.Stderr)
 	if err != nil {
 		tb.Fatal(err)

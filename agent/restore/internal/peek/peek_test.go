@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumd/quorumd/agent/restore/internal/judge"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 func must(t *testing.T, err error) {
@@ -115,6 +116,7 @@ func TestCommitsDuringRead(t *testing.T) {
 
 // TestDamage changes each byte of the pages' headers and first elements. No read may panic or hang.
 func TestDamage(t *testing.T) {
+	long.Test(t)
 	const pageSize = 1024
 	data, err := os.ReadFile(newWriter(t, 100, pageSize).Path())
 	must(t, err)

@@ -3,6 +3,8 @@ package top
 import (
 	"strconv"
 	"testing"
+
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 func TestLevels(t *testing.T) {
@@ -42,6 +44,7 @@ func TestLevels(t *testing.T) {
 
 // TestMillionPrefixes hides a prefix that begins late, and is small at first, among a million others.
 func TestMillionPrefixes(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	p := newPrefixes("", byBytes, usualLimits.prefixes)
 	p.add(write{name: "/t/late/first", size: 1})
