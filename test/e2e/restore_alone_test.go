@@ -212,7 +212,7 @@ func (m *plainMachine) await(script string) {
 func (m *plainMachine) retry(script string) error {
 	ctx, cancel := context.WithTimeout(m.t.Context(), forOneChange)
 	defer cancel()
-	return fleetcheck.Until(ctx, 200*time.Millisecond, script+" to succeed", func(ctx context.Context) error {
+	return fleetcheck.Until(ctx, readEvery, script+" to succeed", func(ctx context.Context) error {
 		_, err := m.try(ctx, script)
 		return err
 	})
