@@ -1,7 +1,8 @@
 # Builds and tests quorumd.
 #
 #   make demo            run a three-node cluster in an emulated Auto Scaling group, without root
-#   make test            run the unit tests, the tests against a real etcd, and the simulator
+#   make test            run each package and each scenario of the simulator once, and a few tests with a real etcd
+#   make test-all        add the repeats, the searches, the tests of scale, and all tests with a real etcd
 #   make ci              run the gate: the tests that every change must pass, as root
 #   make check           run all tests that need no large system, as root
 #   make check-systems   run Terraform, QEMU, containers, real clients and etcd's robustness suite, as root
@@ -40,19 +41,21 @@ STATIC_SEEDS ?= $(SEEDS)
 # How long make fuzz runs each fuzz test.
 FUZZTIME ?= 40s
 # RUN and PACKAGES select some of the tests. For example: make faults RUN=TestFaults/matrix/leaving,
-# make test PACKAGES=./units
+# make test-all PACKAGES=./units
 export TEST ?= $(GO) test
 RUN     ?=
 PACKAGES ?=
-# The limit for each package of make test and make race. Go's default is too short on a busy machine.
+# The limit for each package of make test, make test-all and make race. Go's default is too short on a busy machine.
 TIMEOUT ?= 20m
 only    := $(if $(RUN),-run "$$RUN")
+# Tests with real processes mostly wait, so a small machine runs more of them than it has processors.
+lanes   := $(if $(filter 1 2 3,$(shell getconf _NPROCESSORS_ONLN)),-p 4 -parallel 4)
 # The newest version of each supported minor version of etcd, oldest first. Each version has a
 # directory in test/etcd.
 ETCDS   := 3.5 3.6 3.7
 # An older version, which Flatcar starts by default. Only etcd-versions tests it.
 FLATCAR := 3.5.16
-# Flags for the tests of make faults, make sim and make systems-check. For example: make faults FLAGS=-core
+# Further flags for the tests, or for make bench. For example: make faults FLAGS=-core
 FLAGS   ?=
 # The file to which make faults writes its results.
 REPORT  ?= bin/faults.md
@@ -62,7 +65,7 @@ REPORT  ?= bin/faults.md
 all: build
 
 # The kind of this computer, such as darwin-arm64. On a Mac, make has version 3.81.
-COMPUTER := $(shell $(GO) env GOHOSTOS)-$(shell $(GO) env GOHOSTARCH)
+COMPUTER := $(shell $(GO) env GOHOSTOS GOHOSTARCH | paste -s -d - -)
 os_of     = $(word 1,$(subst -, ,$(1)))
 arch_of   = $(word 2,$(subst -, ,$(1)))
 build_for = GOOS=$(call os_of,$(1)) GOARCH=$(call arch_of,$(1)) $(GO) build -ldflags '$(LDFLAGS)' -o $@ ./cmd/quorumd
@@ -98,9 +101,10 @@ arm64-check: bin/quorumd-linux-arm64 etcd
 	qemu=$$(test/tools/qemu-arm64.sh) && \
 	$(TEST) $(TAGS),faults,systems -vet=off -count=1 -timeout 60m -v -run '^TestArm64$$' ./test/faults -qemu "$$qemu" -quorumd $(abspath $<)
 
-# Compiles all packages and their tests, and builds etcd.
+# Compiles all packages and their tests, also for the agent with short waits, and builds etcd.
 compile: etcds
 	@$(GO) list $(ALL_TAGS) -export -test -deps ./... >/dev/null
+	@$(GO) list $(TAGS),shortwaits -export -deps ./cmd/quorumd >/dev/null
 
 # Builds the other programs that fleets run: the earlier releases, an agent with short waits, an etcd with
 # a changeable clock, and an S3 server.
@@ -110,19 +114,24 @@ fleet-programs: etcds
 # Builds the version of etcd that most tests use. The target etcds builds all supported versions.
 # Each version takes a minute, but only the first time.
 etcd:
-	@test/etcd/build.sh 3.6
+	@test/etcd/build.sh 3.6 >/dev/null
 
 etcds:
 	@for v in $(ETCDS); do test/etcd/build.sh $$v >/dev/null || exit 1; done
 
-demo: build etcd
-	$(GO) build -o bin/quorumd-demo ./cmd/quorumd-demo
+# The demo comes first, because the other two builds need most of its packages. Then etcd takes the processor
+# that is idle while the client of EC2 compiles.
+.PHONY: demo-programs
+demo-programs:
+	$(GO) build -ldflags '-s -w' -o bin/quorumd-demo ./cmd/quorumd-demo
+	@$(MAKE) --no-print-directory -j2 build etcd
+
+demo: demo-programs
 	bin/quorumd-demo run --quorumd bin/quorumd
 
 # Runs three nodes until you interrupt it, for docs/getting-started.md.
 .PHONY: try
-try: build etcd
-	$(GO) build -o bin/quorumd-demo ./cmd/quorumd-demo
+try: demo-programs
 	bin/quorumd-demo try --quorumd bin/quorumd .cache/try
 
 # Types that page.
@@ -133,11 +142,23 @@ try-check: etcd
 # Runs the tests of all packages. The target vet runs go vet, so -vet=off skips it here. The tests in
 # ELSEWHERE need programs of other projects, and run in emulator-check and cloud-config-check.
 ELSEWHERE := Suite.+|Moto.*|CloudInitSchema|TemplateByLint
+test_packages = $(TEST) -vet=off $(lanes) -timeout $(TIMEOUT) -skip '^Test($(ELSEWHERE))$$' $(only) $(or $(PACKAGES),./...)
+
+# The short run (test/kit/long). A test that RUN names runs whole, because it would otherwise be skipped silently.
 test: etcd
-	$(TEST) -vet=off -timeout $(TIMEOUT) -skip '^Test($(ELSEWHERE))$$' $(only) $(or $(PACKAGES),./...)
+	$(test_packages) $(if $(RUN),,-short) $(FLAGS)
+
+.PHONY: test-all
+test-all: etcd
+	$(test_packages) $(FLAGS)
+
+# Prints the transcript of one seed of the simulator. For example: make replay FLAGS='-seed 4711'
+.PHONY: replay
+replay:
+	$(GO) test -vet=off -v -run '^TestSeeds$$' ./agent/sim $(FLAGS)
 
 # Tests the packages that use etcd or read its data directory, with every supported version of etcd
-# except 3.6, which make test uses.
+# except 3.6, which make test-all uses.
 # It skips the version FLATCAR if the module proxy refuses it.
 VERSIONS ?= $(filter-out 3.6,$(ETCDS)) $(FLATCAR)
 etcd-versions:
@@ -146,18 +167,18 @@ etcd-versions:
 		test/etcd/build.sh $$v || exit 1; \
 		echo "etcd $$v:"; $(TEST) -vet=off -count=1 $(only) $(or $(PACKAGES),./agent/etcd/...) -etcd $$v || exit 1; \
 		$(TEST) -vet=off -count=1 ./agent/internal/etcdunit -run TestSettingsWithEtcd -etcd-upgrade $$v,3.6 -etcd $$v || exit 1; \
-		$(TEST) -vet=off -count=1 ./agent/internal/backupjobs -run TestLog -etcd $$v || exit 1; \
-		$(TEST) -vet=off -count=1 ./agent/internal/gateway ./test/gateway -etcd $$v || exit 1; \
+		$(TEST) -vet=off -count=1 $(lanes) ./agent/internal/backupjobs -run TestLog -etcd $$v || exit 1; \
+		$(TEST) -vet=off -count=1 $(lanes) ./agent/internal/gateway ./test/gateway -etcd $$v || exit 1; \
 	done
 
 # Checks that the lock is linearizable. In each history, 20 clients use the lock in parallel, while
-# the test kills and pauses members and drops responses. make test checks only 20 histories.
+# the test kills and pauses members and drops responses. make test-all checks only 20 histories.
 lock-histories: etcd
-	$(TEST) ./agent/etcd -run TestHistories -count=1 -timeout 60m -v -histories $(HISTORIES)
+	$(TEST) ./agent/etcd $(or $(only),-run TestHistories) -vet=off -count=1 -timeout 60m -v -histories $(HISTORIES)
 
 # Simulates one day of a group with faults for each of SEEDS seeds. It does this three times: without
 # a loss of the quorum, with such losses, and with the loss of all instances. It also simulates the
-# platform static, with and without an owner of etcd. make test simulates only a few seeds.
+# platform static, with and without an owner of etcd. make test-all simulates only a few seeds.
 # The timeout is long, because in make check this target gets only what the fleets leave of the processors.
 sim:
 	$(TEST) ./agent/sim $(or $(only),-run "^Test(Seeds|Recovery|Restore|Static|Owner|Advice)$$") -count=1 -timeout 6h -seeds $(SEEDS) -from $(FROM) -static-seeds $(STATIC_SEEDS) $(FLAGS)
@@ -181,7 +202,7 @@ race: etcd
 # (test/kit/freecpu).
 e2e: build etcd
 	@test "$$(id -u)" = 0 || { echo 'make e2e needs root: it boots real systemd hosts in network namespaces (try: sudo make e2e)'; exit 1; }
-	$(TEST) $(TAGS),e2e -vet=off -count=1 -p 3 -parallel 64 -timeout 90m -v $(only) $(or $(PACKAGES),./test/world/systemdlab ./test/e2e ./cloud-config)
+	$(TEST) $(TAGS),e2e -vet=off -count=1 -p 3 -parallel 64 -timeout 90m -v -skip '^Test($(ELSEWHERE))$$' $(only) $(or $(PACKAGES),./test/world/systemdlab ./test/e2e ./cloud-config)
 
 # The build of the packages needs mksquashfs.
 install_squashfs = @command -v mksquashfs >/dev/null || { apt-get update -q && apt-get install -y -q --no-install-recommends squashfs-tools; }
@@ -293,7 +314,7 @@ cloud-config-check:
 # Installs moto with micromamba. If one of these programs is not installed, the tests skip it.
 emulator-check:
 	@test/world/moto/prepare.sh >/dev/null || test $$? = 3
-	$(TEST) -count=1 $(or $(only),-run 'TestSuite.|TestMoto') -v ./test/world/fakeaws ./test/world/moto
+	$(TEST) -vet=off -count=1 $(or $(only),-run 'TestSuite.|TestMoto') -v ./test/world/fakeaws ./test/world/moto
 	test/imdsmock/check.sh
 
 # Deploys what init and cloud-config write. Installs Terraform, its AWS provider, the AWS CLI, moto
@@ -307,7 +328,7 @@ docs:
 	$(GO) test -count=1 -vet=off ./agent/config ./agent/assemble ./agent/explain ./agent/policy ./test/kit/reference -run '^TestReference' -update-docs
 
 bench: build etcd
-	$(GO) run ./test/bench
+	$(GO) run ./test/bench $(FLAGS)
 
 # Builds the packages of the current commit. In a checkout with changes: make release RELEASE=v0.0.0
 release:

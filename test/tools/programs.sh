@@ -2,7 +2,7 @@
 # Installs the programs that the tests need and that this machine lacks, so that no test is skipped.
 # It prints one line, the directory to put before PATH:
 #
-#   PATH=$(test/tools/programs.sh):$PATH make test
+#   PATH=$(test/tools/programs.sh):$PATH make test-all
 #
 #   test/tools/programs.sh        install all programs
 #   test/tools/programs.sh gate   omit Chromium, QEMU, cfn-lint and the AWS CLI, which take longest to install

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/kit/result"
 )
 
@@ -106,6 +107,7 @@ func passes(t *testing.T, p plan) (ok bool, output string) {
 
 // TestRepetitions checks which kinds of failures are repeated, and how often.
 func TestRepetitions(t *testing.T) {
+	long.Test(t)
 	project(t)
 	for _, c := range []struct {
 		fails map[string]int
@@ -209,7 +211,7 @@ func TestCrashIsShown(t *testing.T) {
 // and that the table says how to run the failed parts again.
 func TestRunContinues(t *testing.T) {
 	project(t)
-	selected, err := plan{name: check, builds: []part{{name: "broken"}}, phases: tests.phases, background: []part{{name: "log"}}}.only([]string{"broken", "tests", "log"})
+	selected, err := plan{name: check, first: []part{{name: "broken"}}, phases: tests.phases, background: []part{{name: "log"}}}.only([]string{"broken", "tests", "log"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -222,7 +224,7 @@ func TestRunContinues(t *testing.T) {
 	if err := os.WriteFile("b_test.go", []byte("package example\n\nvar _ = missing\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if ok, out := passes(t, plan{name: check, builds: []part{{name: "compiled"}}}); ok {
+	if ok, out := passes(t, plan{name: check, first: []part{{name: "compiled"}}}); ok {
 		t.Errorf("the run passed although the compiler failed\n%s", out)
 	}
 }
@@ -246,7 +248,7 @@ func TestSkips(t *testing.T) {
 		{gate, []part{skips}, true, "skipped: example TestProgram: too large"},
 		{gate, []part{{name: "omits"}}, true, "skipped: a check: too slow"},
 	} {
-		if ok, out := passes(t, plan{name: c.run, builds: c.parts}); ok != c.ok || !strings.Contains(out, c.want) {
+		if ok, out := passes(t, plan{name: c.run, first: c.parts}); ok != c.ok || !strings.Contains(out, c.want) {
 			t.Errorf("%s with %v passed: %t, want %t and the output %q\n%s", c.run, c.parts, ok, c.ok, c.want, out)
 		}
 	}
@@ -256,7 +258,7 @@ func TestSkips(t *testing.T) {
 // another part runs.
 func TestAdviceWorks(t *testing.T) {
 	project(t)
-	whole := plan{name: check, builds: []part{{name: "test", target: "tests"}, {name: "race", target: "tests", vars: []string{"PROGRAM=missing"}}}}
+	whole := plan{name: check, first: []part{{name: "test", target: "tests"}, {name: "race", target: "tests", vars: []string{"PROGRAM=missing"}}}}
 	if err := os.MkdirAll(whole.logs(), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -283,7 +285,7 @@ func TestOnlyThePlanSelects(t *testing.T) {
 	t.Setenv("RUN", "TestNothing")
 	t.Setenv("SEED", "x")
 	setFailures(t, map[string]int{"late": 1})
-	if ok, out := passes(t, plan{name: gate, builds: []part{{name: "logged", vars: []string{"SIZE=60"}}}}); !ok || !strings.Contains(out, "passed only when repeated") {
+	if ok, out := passes(t, plan{name: gate, first: []part{{name: "logged", vars: []string{"SIZE=60"}}}}); !ok || !strings.Contains(out, "passed only when repeated") {
 		t.Errorf("the run passed: %t, want that it passes with a repeated test\n%s", ok, out)
 	}
 	got, err := os.ReadFile("calls")

@@ -33,11 +33,13 @@ type event struct {
 	FailedBuild string
 }
 
+const module = "github.com/quorumd/quorumd/"
+
 // testID names a test.
 type testID struct{ pkg, test string }
 
 func (id testID) String() string {
-	return strings.TrimSpace(strings.TrimPrefix(id.pkg, "github.com/quorumd/quorumd/") + " " + id.test)
+	return strings.TrimSpace(strings.TrimPrefix(id.pkg, module) + " " + id.test)
 }
 
 // failure is a test that failed, or a part that failed outside of a test.
@@ -79,9 +81,7 @@ type output struct {
 // results, and the CPU time of make and its child processes. If the channel raise is not nil, the
 // part has the lowest priority until that channel is closed. It calls warn as soon as a test reports the kind of a failure.
 func (p part) run(ctx context.Context, raise <-chan struct{}, env []string, logFile string, warn func(*failure)) (out output, used time.Duration) {
-	// -count=1 turns off Go's cache of test results. The cache does not notice a change in a program
-	// that a test builds or starts, so an earlier run on this machine could hide a failure.
-	argv := append([]string{"make", "-s", p.goal(), "TEST=go test -json -count=1"}, p.vars...)
+	argv := append([]string{"make", "-s", p.goal()}, p.vars...)
 	if raise != nil {
 		// With autogroups, Linux applies nice values only within a session. So also lower the
 		// priority of the session.
@@ -97,7 +97,9 @@ func (p part) run(ctx context.Context, raise <-chan struct{}, env []string, logF
 	}
 	defer log.Close()
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Env = env
+	// -count=1 turns off Go's cache of test results. The cache does not notice a change in a program
+	// that a test builds or starts, so an earlier run on this machine could hide a failure.
+	cmd.Env = append(env, "TEST=go test -json -count=1")
 	// If ctx ends, send SIGTERM to the whole process group. The tests need the signal to clean up,
 	// but make does not forward it.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -202,7 +204,9 @@ func (o *output) handleEvent(p part, tests map[testID]*runningTest, e event, pla
 		t.lapses = append(t.lapses, result.ReadSpans(e.Output)...)
 		t.ownOutput = t.ownOutput || logged.MatchString(e.Output)
 	case "pass":
-		if e.Test != "" {
+		if s := (skip{key, t.output.String()}); s.isLeftOut() {
+			o.skips = append(o.skips, s) // a part of a test does not count
+		} else if e.Test != "" {
 			o.passed[key] = true
 		}
 		delete(tests, key) // free the memory of the test's output

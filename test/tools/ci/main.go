@@ -21,7 +21,8 @@
 //   - Not judged, for example because a checker ran out of time: ci repeats the test at most three
 //     times.
 //
-// A skipped test fails the run, unless it has passed in another part, or skips.go gives the reason.
+// A skipped test fails the run, unless it has passed in another part, or skips.go gives the reason. So does a
+// test of which make test has run only a part (package long).
 package main
 
 import (

@@ -23,6 +23,8 @@ type part struct {
 	name   string
 	target string   // default: name
 	vars   []string // variables for make
+	// restOf names packages. The part runs those of their tests that make test has left out.
+	restOf string
 }
 
 func (p part) goal() string { return cmp.Or(p.target, p.name) }
@@ -34,8 +36,8 @@ type plan struct {
 	args []string
 	// selected are the names in ONLY, or nil for all parts.
 	selected []string
-	// builds run first, one after the other, so that no compiler slows down a fleet.
-	builds []part
+	// first has the parts that need all processors, such as builds. They run one after the other.
+	first []part
 	// phases run in their order. All parts of a phase run at the same time. The next phase begins
 	// when the last part has ended.
 	phases [][]part
@@ -49,28 +51,32 @@ type plan struct {
 // sweepSeeds is the default number of seeds of a sweep in each mode.
 const sweepSeeds = 2000
 
-// histories is the part that checks the lock.
-var histories = part{name: "lock-histories", vars: []string{"HISTORIES=60"}}
+// histories is the part that checks the lock. Its control, TestHistoriesOfBrokenLock, runs in the part race.
+var histories = part{name: "lock-histories", vars: []string{"HISTORIES=60", "RUN=^TestHistories$$"}}
 
 // scenes is the part with the simulator's named scenarios, its broken policies, and its first random seeds. It runs in
 // virtual time, so it can take whatever the other parts leave of the processors.
-var scenes = part{name: "scenes", target: "test", vars: []string{"PACKAGES=./agent/sim", "TIMEOUT=2h"}}
+var scenes = part{name: "scenes", target: "test-all", restOf: "./agent/sim", vars: []string{"TIMEOUT=2h"}}
 
 // firstSeeds is the number of seeds in each mode that scenes simulates.
 const firstSeeds = 10
 
-// gateHosts selects the gate's tests on systemd hosts. There is a journey for each way to deploy.
-const gateHosts = "RUN=^Test(JourneyOnAWS|JourneyOnMachines|JourneyWithKubeadm|Fleet|Reboots|Guard|RestoreWithoutAgent|Access|CATheftAfterSkippedStep|JoinWithExpiredCertificates)$$"
+// journeys selects a journey for each way to deploy. They take longest, so they must not wait behind gateHosts.
+const journeys = "RUN=^Test(JourneyOnAWS|JourneyOnMachines|JourneyWithKubeadm)$$"
+
+// gateHosts selects the gate's other tests on systemd hosts.
+const gateHosts = "RUN=^Test(Fleet|Reboots|Guard|RestoreWithoutAgent|Access|CATheftAfterSkippedStep|JoinWithExpiredCertificates)$$"
 
 // gatePlan returns the run that each change must pass. The parts test and race include the saved inputs of the fuzz tests.
 func gatePlan() plan {
 	return plan{
-		name:   gate,
-		builds: []part{{name: "fmt"}, {name: "size"}, {name: "compile"}},
+		name:  gate,
+		first: []part{{name: "fmt"}, {name: "size"}, {name: "compile"}, {name: "test"}},
 		phases: [][]part{
-			{{name: "race", vars: []string{"PACKAGES=$(CONCURRENT)"}}, {name: "etcd-versions", vars: []string{"VERSIONS=3.5"}}},
-			{{name: "test", vars: []string{"PACKAGES=$(OTHERS)"}}, {name: "demo"}, histories, {name: "emulator-check"}},
+			{{name: "race", vars: []string{"PACKAGES=$(CONCURRENT)"}}, {name: "etcd-versions", vars: []string{"VERSIONS=3.5"}}, {name: "emulator-check"}},
+			{{name: "test-all", restOf: "$(OTHERS)"}, {name: "demo"}, histories},
 			{
+				{name: "journeys", target: "e2e", vars: []string{"PACKAGES=./test/e2e", journeys}},
 				{name: "e2e", vars: []string{"PACKAGES=./test/e2e", gateHosts}},
 				{name: "faults", vars: []string{"RUN=^Test(Faults|Judge|Probe|KillsAtEachAction)$$", "FLAGS=-core"}},
 				{name: "restores", vars: []string{"RUN=^Test(Seeds|Interrupted|SecondRestore)$$", "RESTORES=2"}},
@@ -84,8 +90,8 @@ func gatePlan() plan {
 // checkPlan returns the run that proves a commit. It contains each test of the gate.
 func checkPlan() plan {
 	return plan{
-		name:   check,
-		builds: []part{{name: "fmt"}, {name: "size"}, {name: "compile"}, {name: "fleet-programs"}, {name: "arm64-agent", target: "bin/quorumd-linux-arm64"}},
+		name:  check,
+		first: []part{{name: "fmt"}, {name: "size"}, {name: "compile"}, {name: "fleet-programs"}, {name: "arm64-agent", target: "bin/quorumd-linux-arm64"}},
 		phases: [][]part{
 			// Linux shares the processors among sessions. All fleets of faults are one session, but each
 			// service on a host of e2e has its own. So busy hosts would starve these fleets.
@@ -93,7 +99,7 @@ func checkPlan() plan {
 			{{name: "arm64-check"}}, // emulated agents need several times the processor time
 			{{name: "e2e"}, {name: "demo"}, {name: "try-check"}, {name: "emulator-check"}},
 			{{name: "race"}, {name: "etcd-versions"}, histories,
-				{name: "test", vars: []string{"PACKAGES=./agent/config ./agent/page", "RUN=^Test($(UNRACED))$$"}}},
+				{name: "test", target: "test-all", vars: []string{"PACKAGES=./agent/config ./agent/page", "RUN=^Test($(UNRACED))$$"}}},
 		},
 		background: []part{scenes, {name: "vet"}, {name: "staticcheck"}, {name: "cloud-config-check"}, {name: "macos-check"}, simulate(firstSeeds, 200, 40)},
 	}
@@ -101,7 +107,7 @@ func checkPlan() plan {
 
 // systemsPlan returns the run with the large programs of other projects. Each part needs both processors.
 func systemsPlan() plan {
-	p := plan{name: systems, builds: []part{{name: "build"}, {name: "etcds"}}, onDisk: true}
+	p := plan{name: systems, first: []part{{name: "build"}, {name: "etcds"}}, onDisk: true}
 	for _, name := range []string{"robustness", "package-check", "systems-check", "clients", "namespace-check", "kubeadm-check", "minio-check", "terraform-check", "power", "machine-check"} {
 		p.phases = append(p.phases, []part{{name: name}})
 	}
@@ -113,9 +119,9 @@ func systemsPlan() plan {
 func sweepPlan(from int64, n int) plan {
 	seed := fmt.Sprintf("SEED=%d", from)
 	return plan{
-		name:   sweep,
-		args:   []string{fmt.Sprintf("FROM=%d", from), fmt.Sprintf("SEEDS=%d", n)},
-		builds: []part{{name: "compile"}},
+		name:  sweep,
+		args:  []string{fmt.Sprintf("FROM=%d", from), fmt.Sprintf("SEEDS=%d", n)},
+		first: []part{{name: "compile"}},
 		phases: [][]part{
 			{{name: "fuzz"}},
 			{{name: "lock-histories", vars: []string{seed}}},
@@ -134,7 +140,7 @@ func simulate(from int64, n, static int) part {
 
 // parts returns all parts of the plan.
 func (p plan) parts() []part {
-	return slices.Concat(p.builds, slices.Concat(p.phases...), p.background)
+	return slices.Concat(p.first, slices.Concat(p.phases...), p.background)
 }
 
 // only returns the plan with only the named parts.
@@ -155,7 +161,7 @@ func (p plan) only(names []string) (plan, error) {
 	for i, phase := range p.phases {
 		phases[i] = keep(phase)
 	}
-	p.builds, p.phases, p.background = keep(p.builds), phases, keep(p.background)
+	p.first, p.phases, p.background = keep(p.first), phases, keep(p.background)
 	p.selected = names
 	return p, nil
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // commands returns the commands that make would run for a plan, without running them.
@@ -18,7 +20,7 @@ func commands(t *testing.T, p plan) string {
 	t.Helper()
 	var all strings.Builder
 	for _, part := range p.parts() {
-		cmd := exec.CommandContext(t.Context(), "make", append([]string{"-n", "-C", "../../..", part.goal()}, part.vars...)...)
+		cmd := exec.CommandContext(t.Context(), "make", append([]string{"-n", "-C", "../../..", part.goal()}, new(runner).narrow(part).vars...)...)
 		cmd.Env = (&runner{plan: p}).env()
 		out, err := cmd.CombinedOutput()
 		if err != nil {
@@ -31,12 +33,13 @@ func commands(t *testing.T, p plan) string {
 
 // TestPlans checks the plans against the real Makefile.
 func TestPlans(t *testing.T) {
+	long.Test(t)
 	const sim = `./agent/sim -run "^Test(Seeds|Recovery|Restore|Static|Owner|Advice)$" -count=1 -timeout 6h `
 	for _, c := range []struct {
 		plan      plan
 		want, not []string
 	}{
-		{gatePlan(), []string{" ./agent/sim\n", " vet ./...", "staticcheck -tags=grpcnotrace,e2e,faults,", " -core", "restores -seeds 2 "}, []string{"test/fuzz", sim}},
+		{gatePlan(), []string{" ./... -short", " ./agent/sim \n", " vet ./...", "staticcheck -tags=grpcnotrace,e2e,faults,", " -core", "restores -seeds 2 "}, []string{"test/fuzz", sim}},
 		{checkPlan(), []string{sim + "-seeds 200 -from 10 -static-seeds 40", "./test/faults", "./test/e2e", "-run TestUpgrade", " -race ", "restores -seeds 10 "}, []string{"test/fuzz", " -core", ",power -count"}},
 		{systemsPlan(), []string{"test/terraform", "test/power", "test/machine", "TestSystems", "TestClients", "TestMinIO", "Package|", ",robustness"}, nil},
 		{sweepPlan(7, 5), []string{sim + "-seeds 5 -from 7 -static-seeds 5", "test/fuzz", " -more 3", "restores -seeds 50 "}, nil},
@@ -75,7 +78,7 @@ func TestEachTargetRuns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := slices.Concat(checkPlan().parts(), systemsPlan().parts(), sweepPlan(0, 1).parts())
+	all := slices.Concat(gatePlan().parts(), checkPlan().parts(), systemsPlan().parts(), sweepPlan(0, 1).parts())
 	targets := regexp.MustCompile(`(?m)^([a-z0-9-]+):.*\n(?:\t.*\n)*?\t.*(?:\$\(TEST\)|check\.sh|run\.sh)`).FindAllSubmatch(makefile, -1)
 	for _, m := range targets {
 		if !slices.ContainsFunc(all, func(p part) bool { return p.goal() == string(m[1]) }) {

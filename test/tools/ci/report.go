@@ -35,7 +35,7 @@ func (r *runner) judge(p endedPart) (n counts, lines []string) {
 		}
 	}
 	for _, s := range p.skips {
-		if r.passedIn(s.testID) != "" {
+		if r.passedIn(s.testID) != "" || r.plan.mayLeaveOut(s) {
 			continue
 		}
 		if why := r.plan.excuse(s); why != "" {
@@ -66,7 +66,8 @@ func (r *runner) again(parts []string) plan {
 		p := r.ended[slices.IndexFunc(r.ended, func(p endedPart) bool { return p.name == again.selected[i] })]
 		for _, s := range p.skips {
 			other := r.passedIn(s.testID)
-			if other != "" && !slices.Contains(again.selected, other) && again.excuse(s) == "" {
+			wouldFail := again.excuse(s) == "" && !again.mayLeaveOut(s)
+			if wouldFail && other != "" && !slices.Contains(again.selected, other) {
 				again.selected = append(again.selected, other)
 			}
 		}

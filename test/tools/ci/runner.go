@@ -63,7 +63,7 @@ func (r *runner) env() []string {
 func (r *runner) runAll(ctx context.Context) {
 	r.say("%s (the complete output is in %s)", r.plan, r.plan.logs())
 	go r.load.watch(ctx)
-	for _, p := range r.plan.builds {
+	for _, p := range r.plan.first {
 		r.runPart(ctx, p, nil)
 	}
 	var background sync.WaitGroup
@@ -109,7 +109,7 @@ func (r *runner) runPart(ctx context.Context, p part, raise <-chan struct{}) {
 	}
 	r.say("%s ...", p.name)
 	began := time.Now()
-	out, used := p.run(ctx, raise, r.env(), filepath.Join(r.plan.logs(), p.name+".log"), r.warn)
+	out, used := r.narrow(p).run(ctx, raise, r.env(), filepath.Join(r.plan.logs(), p.name+".log"), r.warn)
 	for _, f := range out.failures {
 		f.load, f.overloaded = r.load.explain(f)
 		r.say("%s: %s\n%s", f.kind, f, f.output)
