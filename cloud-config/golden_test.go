@@ -110,7 +110,7 @@ func TestGolden(t *testing.T) {
 				t.Fatal(err)
 			}
 			if d := cmp.Diff(strings.Split(string(want), "\n"), strings.Split(got, "\n")); d != "" {
-				t.Errorf("the output differs from %s. If the change is intended, run: go test ./cloud-config -update (-want +got):\n%s", path, d)
+				t.Errorf("the output differs from %s. If the change is intended, run: make test PACKAGES=./cloud-config FLAGS=-update (-want +got):\n%s", path, d)
 			}
 		})
 	}

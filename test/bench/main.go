@@ -2,9 +2,9 @@
 
 // Command bench measures speed and cost of quorumd, and checks them against limits.
 //
-//	go run ./test/bench                      # everything, about two hours, as root
-//	go run ./test/bench --parts leave,stall  # some parts
-//	go run ./test/bench --json > bench.json
+//	make bench                              # everything, about two hours, as root
+//	make bench FLAGS='--parts leave,stall'  # some parts
+//	make -s bench FLAGS=--json > bench.json
 //
 // Parts:
 //
@@ -149,9 +149,9 @@ func newRoot() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure speed and cost of quorumd, and check them against limits",
-		Example: `  go run ./test/bench
-  go run ./test/bench --parts leave,stall --samples 20
-  go run ./test/bench --json`,
+		Example: `  make bench
+  make bench FLAGS='--parts leave,stall --samples 20'
+  make -s bench FLAGS=--json`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cobra.NoArgs(cmd, args); err != nil {
 				return usageError{err}

@@ -1,7 +1,7 @@
 // Package e2e tests the real agent, the released units and real etcd on real systemd hosts (package
 // systemdlab). An emulated Auto Scaling group (package fakeaws) launches and terminates the hosts.
 //
-//	sudo make e2e       or: sudo go test -tags e2e ./test/e2e -v
+//	sudo make e2e
 //
 // A new host gets its user-data from `quorumd cloud-config --format cloud-init`, as on EC2. It then
 // downloads and checks the binaries, and starts the agent. Only the address of AWS, the instance id

@@ -2,8 +2,8 @@
 // AWS fail. The machines are groups of processes on one computer (package processhosts).
 //
 //	make faults   # prints the table, and writes it to bin/faults.md
-//	go test -tags faults -count=1 -v ./test/faults -run TestFaults/matrix/leaving/paused
-//	go test -tags faults -count=1 -v ./test/faults -run TestFaults/matrix/random_faults -more 20
+//	make faults RUN=TestFaults/matrix/leaving/paused
+//	make faults RUN=TestFaults/matrix/random_faults FLAGS='-more 20'
 //
 // A fleet is an Auto Scaling group with its etcd cluster. A scenario causes faults in a fleet while
 // an application writes to etcd. Then the test waits until all instances are in service and all

@@ -90,7 +90,7 @@ func withoutCA(w *world) error {
 // initial cluster forms, several agents try to create the CA at the same time. The scenarios replace
 // nodes, reboot machines, and change the clock of etcd. To repeat them for an hour:
 //
-//	go test -tags faults ./test/faults -run TestIssued -issued 1h -timeout 2h -v
+//	make faults RUN=TestIssued FLAGS='-issued 1h -timeout 2h'
 func TestIssued(t *testing.T) {
 	t.Parallel()
 	bin, err := processhosts.Build(t.Context(), *etcd, *quorumd, os.Stderr)

@@ -75,7 +75,7 @@ func recordedFaults() []recordedFault {
 // TestRecord causes real faults, and reads the metrics of the agents as Prometheus does. It writes
 // the metrics to the file that the flag -record names:
 //
-//	go test -tags faults ./test/faults -run TestRecord -record $PWD/agent/monitoring/recorded_test.yaml
+//	make faults RUN=TestRecord FLAGS="-record $PWD/agent/monitoring/recorded_test.yaml"
 //
 // The tests of package monitoring use this file to check the alerts.
 func TestRecord(t *testing.T) {

@@ -5,7 +5,7 @@
 //
 // The tests need the build tag robustness, and do not need root:
 //
-//	go test -tags robustness -parallel 2 -timeout 30m -v ./test/robustness
+//	make robustness
 //
 // A failed test keeps its directory, and prints the path. The directory contains the logs of all
 // hosts and of the suite. Unless the history is valid, it also contains the records of all clients.
