@@ -11,6 +11,7 @@
 //	test/restores               quorumd restore, with an operator who interrupts, repeats and answers late
 //	test/advicecoverage         test/e2e runs each command that quorumd status can advise
 //	test/gateway                what etcd's HTTP gateway serves without a login, with real agents
+//	test/leave                  one leave with real agents, for make test
 //	test/releases               what a release has offered or stored keeps working
 //	test/robustness             etcd's robustness suite judges fleets while they change
 //	test/robustness/judge       the program that contains that suite

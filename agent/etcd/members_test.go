@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
@@ -131,7 +130,6 @@ func clusterID(t *testing.T, c *Client) model.ClusterID {
 // TestLearnerAndRemoval adds a learner, starts it, promotes it, and removes it. A repeated request
 // must also succeed, as after a lost response.
 func TestLearnerAndRemoval(t *testing.T) {
-	long.Keep(t)
 	t.Parallel()
 	cl := etcdproc.Start(t, abc, etcdproc.Options{})
 	joiner := cl.Add("i-d")
@@ -357,7 +355,6 @@ func TestSaveReport(t *testing.T) {
 }
 
 func TestMoveLeader(t *testing.T) {
-	long.Keep(t)
 	t.Parallel()
 	cl := etcdproc.Start(t, abc, etcdproc.Options{})
 	clients := clientsOf(t, cl)
