@@ -78,11 +78,13 @@ endif
 
 # Builds static binaries. bin/quorumd is always for this computer, and a Mac also needs one for the nodes. GOARCH or GOOS
 # asks for a file with its own name: GOARCH=arm64 make build writes bin/quorumd-linux-arm64.
-asked_arch := $(or $(GOARCH),$(call arch_of,$(COMPUTER)))
-ifeq ($(or $(GOOS),$(call os_of,$(COMPUTER)))-$(asked_arch),$(COMPUTER))
-build: bin/quorumd $(if $(not_linux),bin/quorumd-linux-amd64)
-endif
-build: $(if $(GOOS)$(GOARCH),bin/quorumd-$(or $(GOOS),linux)-$(asked_arch))
+# All other targets run what they build, so they ignore both variables.
+unexport GOOS GOARCH
+asked_arch := $(subst aarch64,arm64,$(subst x86_64,amd64,$(or $(GOARCH),$(call arch_of,$(COMPUTER)))))
+asked      := $(if $(GOOS)$(GOARCH),bin/quorumd-$(or $(GOOS),linux)-$(asked_arch),$(if $(not_linux),bin/quorumd-linux-amd64))
+# The nodes' binaries of earlier builds are renewed, too, so that an upgrade ships no old one.
+EARLIER := $(wildcard bin/quorumd-linux-amd64 bin/quorumd-linux-arm64)
+build: bin/quorumd $(asked) $(EARLIER)
 
 # Only Go knows whether a binary is up to date.
 .PHONY: always
@@ -124,7 +126,7 @@ etcds:
 .PHONY: demo-programs
 demo-programs:
 	$(GO) build -ldflags '-s -w' -o bin/quorumd-demo ./cmd/quorumd-demo
-	@$(MAKE) --no-print-directory -j2 build etcd
+	@$(MAKE) --no-print-directory -j2 bin/quorumd etcd
 
 demo: demo-programs
 	bin/quorumd-demo run --quorumd bin/quorumd
@@ -200,7 +202,7 @@ race: etcd
 
 # -parallel can be high, because a test starts its hosts only when the processors are free
 # (test/kit/freecpu).
-e2e: build etcd
+e2e: bin/quorumd etcd
 	@test "$$(id -u)" = 0 || { echo 'make e2e needs root: it boots real systemd hosts in network namespaces (try: sudo make e2e)'; exit 1; }
 	$(TEST) $(TAGS),e2e -vet=off -count=1 -p 3 -parallel 64 -timeout 90m -v -skip '^Test($(ELSEWHERE))$$' $(only) $(or $(PACKAGES),./test/world/systemdlab ./test/e2e ./cloud-config)
 
@@ -217,7 +219,7 @@ package-check: etcd
 
 # Runs the three journeys N times, to find out whether one fails sometimes.
 N ?= 10
-e2e-repeat: build etcd
+e2e-repeat: bin/quorumd etcd
 	$(GO) test $(TAGS),e2e -count=$(N) -run TestJourney -parallel 3 -timeout 3h -v ./test/e2e
 
 # Boots the user data with the real Ignition and cloud-init, and runs etcd with Docker and podman. The
@@ -246,7 +248,7 @@ minio-check: etcd
 
 # Makes mistakes in a real Kubernetes, such as deleting a namespace, and follows the manual to undo them.
 .PHONY: namespace-check
-namespace-check: build etcd
+namespace-check: bin/quorumd etcd
 	@dir=$$(test/world/clients/prepare.sh) || { test $$? = 3; exit; }; \
 	$(TEST) $(TAGS),faults -count=1 -timeout 20m -v -run 'TestFaults/matrix/a_namespace_of_Kubernetes' ./test/faults \
 		-quorumd $(abspath bin/quorumd) -apiserver "$$dir/kubernetes/bin/kube-apiserver"
@@ -260,7 +262,7 @@ kubeadm-check: etcd
 
 # Tests real agents and real etcd on this machine, without root. The tests kill an agent after each
 # action, and inject many other faults.
-faults: build etcds
+faults: bin/quorumd etcds
 	$(TEST) $(TAGS),faults -vet=off -count=1 -timeout 90m -v $(only) $(or $(PACKAGES),./test/faults) -report $(abspath $(REPORT)) $(FLAGS)
 
 # Interrupts, repeats and mixes the steps of quorumd restore, with RESTORES seeds. It needs no root.
@@ -319,7 +321,7 @@ emulator-check:
 
 # Deploys what init and cloud-config write. Installs Terraform, its AWS provider, the AWS CLI, moto
 # and trivy with micromamba, and an evaluator of IAM with npm. Without micromamba, the check is skipped.
-terraform-check: build
+terraform-check: bin/quorumd
 	test/terraform/check.sh -v $(only)
 
 # Writes the generated parts of the pages in docs, and the constants of the reasons. make test fails
@@ -327,7 +329,7 @@ terraform-check: build
 docs:
 	$(GO) test -count=1 -vet=off ./agent/config ./agent/assemble ./agent/explain ./agent/policy ./test/kit/reference -run '^TestReference' -update-docs
 
-bench: build etcd
+bench: bin/quorumd etcd
 	$(GO) run ./test/bench $(FLAGS)
 
 # Builds the packages of the current commit. In a checkout with changes: make release RELEASE=v0.0.0
@@ -350,7 +352,7 @@ staticcheck:
 	$(GO) tool staticcheck $(ALL_TAGS) ./...
 	tool=$$($(GO) tool -n staticcheck) && for m in $(MODULES); do (cd $$m && "$$tool" ./...) || exit 1; done
 
-size: build
+size: bin/quorumd
 	$(GO) run ./test/tools/size bin/quorumd $(SIZE)
 
 # The four runs (test/tools/ci). ONLY selects some parts. For example: make check ONLY=faults,e2e
