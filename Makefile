@@ -101,7 +101,7 @@ macos-check: bin/quorumd-darwin-amd64 bin/quorumd-darwin-arm64
 .PHONY: arm64-check
 arm64-check: bin/quorumd-linux-arm64 etcd
 	qemu=$$(test/tools/qemu-arm64.sh) && \
-	$(TEST) $(TAGS),faults,systems -vet=off -count=1 -timeout 60m -v -run '^TestArm64$$' ./test/faults -qemu "$$qemu" -quorumd $(abspath $<)
+	$(TEST) $(TAGS),faults,systems -vet=off -count=1 -timeout 60m -v -run '^TestArm64$$' ./test/faults -qemu "$$qemu" -quorumd "$(abspath $<)"
 
 # Compiles all packages and their tests, also for the agent with short waits, and builds etcd.
 compile: etcds
@@ -144,11 +144,12 @@ try-check: etcd
 # Runs the tests of all packages. The target vet runs go vet, so -vet=off skips it here. The tests in
 # ELSEWHERE need programs of other projects, and run in emulator-check and cloud-config-check.
 ELSEWHERE := Suite.+|Moto.*|CloudInitSchema|TemplateByLint
-test_packages = $(TEST) -vet=off $(lanes) -timeout $(TIMEOUT) -skip '^Test($(ELSEWHERE))$$' $(only) $(or $(PACKAGES),./...)
+test_packages = $(TEST) -vet=off $(lanes) -timeout $(TIMEOUT) $(or $(only),-skip '^Test($(ELSEWHERE))$$') $(or $(PACKAGES),./...)
 
 # The short run (test/kit/long). A test that RUN names runs whole, because it would otherwise be skipped silently.
 test: etcd
 	$(test_packages) $(if $(RUN),,-short) $(FLAGS)
+	@$(if $(RUN),,echo "The short run has passed. make test-all adds the long tests, and FLAGS=-v shows each skipped one.")
 
 .PHONY: test-all
 test-all: etcd
@@ -251,7 +252,7 @@ minio-check: etcd
 namespace-check: bin/quorumd etcd
 	@dir=$$(test/world/clients/prepare.sh) || { test $$? = 3; exit; }; \
 	$(TEST) $(TAGS),faults -count=1 -timeout 20m -v -run 'TestFaults/matrix/a_namespace_of_Kubernetes' ./test/faults \
-		-quorumd $(abspath bin/quorumd) -apiserver "$$dir/kubernetes/bin/kube-apiserver"
+		-quorumd "$(abspath bin/quorumd)" -apiserver "$$dir/kubernetes/bin/kube-apiserver"
 
 # Follows docs/kubernetes.md next to the etcd of a real kubeadm, and tries the table of docs/security.md there.
 .PHONY: kubeadm-check
@@ -263,7 +264,7 @@ kubeadm-check: etcd
 # Tests real agents and real etcd on this machine, without root. The tests kill an agent after each
 # action, and inject many other faults.
 faults: bin/quorumd etcds
-	$(TEST) $(TAGS),faults -vet=off -count=1 -timeout 90m -v $(only) $(or $(PACKAGES),./test/faults) -report $(abspath $(REPORT)) $(FLAGS)
+	$(TEST) $(TAGS),faults -vet=off -count=1 -timeout 90m -v $(only) $(or $(PACKAGES),./test/faults) -report "$(abspath $(REPORT))" $(FLAGS)
 
 # Interrupts, repeats and mixes the steps of quorumd restore, with RESTORES seeds. It needs no root.
 .PHONY: restores

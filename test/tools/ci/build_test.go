@@ -60,3 +60,9 @@ func TestOnlyBuildReadsGOARCH(t *testing.T) {
 		t.Errorf("tests would be built for another computer: %v:\n%s", err, out)
 	}
 }
+
+func TestNamedTestRunsWhole(t *testing.T) {
+	if out, err := dryMake(t, "linux-amd64", "RUN=TestMoto", "test"); err != nil || strings.Contains(out, "-short") || strings.Contains(out, "-skip") {
+		t.Errorf("make test RUN=TestMoto can skip that test: %v:\n%s", err, out)
+	}
+}
