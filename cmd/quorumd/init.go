@@ -60,7 +60,7 @@ func (a *app) initCommand() *cobra.Command {
   quorumd init etcd --vpc vpc-0123abcd --subnets subnet-0123abcd,subnet-1234abcd,subnet-2345abcd
   quorumd init etcd --vpc ... --subnets ... --format cloudformation --system fcos --key-pair ops
   quorumd init etcd --update --size 5
-  quorumd init etcd --update --binary bin/quorumd`,
+  quorumd init etcd --update --binary bin/quorumd-linux-arm64`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 && cmd.Flags().Changed("nodes") {
 				return fmt.Errorf("init has the further argument %q: write the list of --nodes without spaces, or put it in quotes", args[1])

@@ -125,7 +125,10 @@ func (c Command) update(ctx context.Context, o Options) error {
 	if warning != "" {
 		c.Say("%s", warning)
 	}
-	if d.BinarySHA256 == saved.BinarySHA256 && !o.isOwnBuild(d.BinarySHA256) {
+	switch isSame := d.BinarySHA256 == saved.BinarySHA256; {
+	case isSame && o.Binary != "":
+		c.Say("The directory already had the binary %s. If you have expected a newer one, run 'make build', and repeat this command.", o.Binary)
+	case isSame && !o.isOwnBuild(d.BinarySHA256):
 		c.Say("The nodes keep their binary, which differs from this one. To upgrade them, add --binary FILE.")
 	}
 	if d.Machines != nil {

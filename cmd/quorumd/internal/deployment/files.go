@@ -118,7 +118,7 @@ func readDirectory(dir string) (cloudconfig.Deployment, []byte, error) {
 	file := filepath.Join(dir, deploymentFile)
 	data, err := smallfile.Read(file, smallfile.MaxText)
 	if err != nil {
-		return saved.Deployment, nil, fmt.Errorf("%w; --update needs a directory that init has written, so name it with --dir", err)
+		return saved.Deployment, nil, fmt.Errorf("%w; find the directory that init has written, and name it with --dir", err)
 	}
 	// An editor can have added a byte order mark.
 	if err := json.Unmarshal(smallfile.UTF8(data), &saved); err != nil {

@@ -113,6 +113,9 @@ func (c Command) sayMachineUpdate(saved, d cloudconfig.Deployment, b agentBinary
 	case len(gone) > 0:
 		c.Say("The list no longer has %s. When the other machines have the new list, run 'sudo quorumd remove NAME' on one of them, for each such name.", names)
 	}
+	if len(gone) == 0 {
+		c.Say("If this cluster has never run, install all machines, and then follow 'sudo quorumd status' on one of them to start it.")
+	}
 	c.Say("Run this command for each installed machine, also on Flatcar and Fedora CoreOS. Then install each new machine%s:", joins)
 	_, err := fmt.Fprintln(c.Out, scriptCommand(dir))
 	return err
