@@ -61,7 +61,8 @@ func (c Command) createOnMachines(o Options) error {
 		return err
 	}
 	files = append(files, cloudconfig.File{Name: cloudconfig.ConfigFile, Mode: 0o644, Content: in.Config}, environment,
-		cloudconfig.File{Name: cloudconfig.CAFile, Mode: cloudconfig.SecretMode, Content: []byte(in.CA)})
+		cloudconfig.File{Name: cloudconfig.CAFile, Mode: cloudconfig.SecretMode, Content: []byte(in.CA)},
+		cloudconfig.File{Name: ".gitignore", Mode: 0o644, Content: []byte("# Several files here contain the key of the CA.\n*\n")})
 	if err := createDirectory(o.Dir, 0o700, files); err != nil {
 		return err
 	}
