@@ -24,8 +24,8 @@ func TestOwner(t *testing.T) {
 var memberWithOwnerHangs = staticScene(false, func(w *world, all []*machine) { w.pauseEtcd(all[1]) })
 
 func init() {
-	caughtIn["hung member with an owner stopped"] = memberWithOwnerHangs
-	caughtIn["owner ignored"] = memberWithOwnerHangs
+	caughtIn["hung member with an owner stopped"] = &memberWithOwnerHangs
+	caughtIn["owner ignored"] = &memberWithOwnerHangs
 }
 
 // ownersWork matches advice that needs etcd's unit, or promises a step that the agents never take.

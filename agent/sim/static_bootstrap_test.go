@@ -61,16 +61,16 @@ var (
 )
 
 func init() {
-	maps.Copy(caughtIn, map[string]scene{
-		"empty nodes start a cluster on their own": emptyNodesWait,
-		"silent nodes count as empty":              bootstrapOnNewMachine,
-		"missing node not awaited":                 bootstrapWithMissingNode,
-		"node with another list not awaited":       bootstrapWithOtherList,
-		"two founders ignore each other":           bootstrapOnTwoNodes,
-		"witnesses always discarded":               bootstrapNextToFences,
-		"same id for each empty cluster":           bootstrapAfterEachLoss,
-		"empty cluster begins at a fixed revision": bootstrapAfterEachLoss,
-		"data written before the other fences":     bootstrapOnEmptyNodes,
+	maps.Copy(caughtIn, map[string]*scene{
+		"empty nodes start a cluster on their own": &emptyNodesWait,
+		"silent nodes count as empty":              &bootstrapOnNewMachine,
+		"missing node not awaited":                 &bootstrapWithMissingNode,
+		"node with another list not awaited":       &bootstrapWithOtherList,
+		"two founders ignore each other":           &bootstrapOnTwoNodes,
+		"witnesses always discarded":               &bootstrapNextToFences,
+		"same id for each empty cluster":           &bootstrapAfterEachLoss,
+		"empty cluster begins at a fixed revision": &bootstrapAfterEachLoss,
+		"data written before the other fences":     &bootstrapOnEmptyNodes,
 	})
 }
 

@@ -49,11 +49,11 @@ var (
 )
 
 func init() {
-	maps.Copy(caughtIn, map[string]scene{
-		"listed node removed":                         listedNodeIsRemoved,
-		"node removed without the lock":               runningNodeIsRemoved,
-		"node removed without a quorum of the others": nodeIsRemovedNextToHungVoter,
-		"node with the last right copy removed":       rightCopyIsRemoved,
+	maps.Copy(caughtIn, map[string]*scene{
+		"listed node removed":                         &listedNodeIsRemoved,
+		"node removed without the lock":               &runningNodeIsRemoved,
+		"node removed without a quorum of the others": &nodeIsRemovedNextToHungVoter,
+		"node with the last right copy removed":       &rightCopyIsRemoved,
 	})
 }
 

@@ -87,23 +87,23 @@ var (
 	})
 )
 
-var staticCaughtIn = map[string]scene{
-	"platform detected as AWS":                listIsAdopted,
-	"silence treated as death":                nodeIsOff,
-	"slot of a silent node released":          nodeIsOffWithTheLock,
-	"failure of DNS ignored":                  updateWhileDNSIsShort,
-	"size taken from the nodes that are left": updateWhileNodeHasNoMember,
-	"lists not compared":                      updateWhileListsDiffer,
-	"unlisted node joins":                     unlistedNodeStarts,
-	"first fence taken from one agent":        majorityLosesItsData,
-	"fence follows any agent":                 oldMajorityReturns,
-	"fences of other agents ignored":          oldMajorityReturns,
-	"etcd of a replaced cluster started":      oldMajorityReturns,
-	"data of a replaced cluster archived":     oldMajorityReturns,
-	"changed name accepted":                   nodeIsRenamed,
-	"changed machine accepted":                oldDiskImageBoots,
-	"new cluster started on a list":           allNodesLoseTheirData,
-	"recovery started on a list":              majorityLosesItsData,
+var staticCaughtIn = map[string]*scene{
+	"platform detected as AWS":                &listIsAdopted,
+	"silence treated as death":                &nodeIsOff,
+	"slot of a silent node released":          &nodeIsOffWithTheLock,
+	"failure of DNS ignored":                  &updateWhileDNSIsShort,
+	"size taken from the nodes that are left": &updateWhileNodeHasNoMember,
+	"lists not compared":                      &updateWhileListsDiffer,
+	"unlisted node joins":                     &unlistedNodeStarts,
+	"first fence taken from one agent":        &majorityLosesItsData,
+	"fence follows any agent":                 &oldMajorityReturns,
+	"fences of other agents ignored":          &oldMajorityReturns,
+	"etcd of a replaced cluster started":      &oldMajorityReturns,
+	"data of a replaced cluster archived":     &oldMajorityReturns,
+	"changed name accepted":                   &nodeIsRenamed,
+	"changed machine accepted":                &oldDiskImageBoots,
+	"new cluster started on a list":           &allNodesLoseTheirData,
+	"recovery started on a list":              &majorityLosesItsData,
 }
 
 func init() { maps.Copy(caughtIn, staticCaughtIn) }
