@@ -146,6 +146,10 @@ try-check: etcd
 ELSEWHERE := Suite.+|Moto.*|CloudInitSchema|TemplateByLint
 test_packages = $(TEST) -vet=off $(lanes) -timeout $(TIMEOUT) $(or $(only),-skip '^Test($(ELSEWHERE))$$') $(or $(PACKAGES),./...)
 
+# These tests allocate much and keep little, so they collect garbage less often. The limit is for the compiler.
+test test-all race etcd-versions lock-histories e2e faults restores: export GOGC = 400
+test test-all race etcd-versions lock-histories e2e faults restores: export GOMEMLIMIT = 1500MiB
+
 # The short run (test/kit/long). A test that RUN names runs whole, because it would otherwise be skipped silently.
 test: etcd
 	$(test_packages) $(if $(RUN),,-short) $(FLAGS)

@@ -48,6 +48,7 @@
 //	test/kit/linebyline         stops a command at each line that it prints
 //	test/kit/bubble             a fake clock that also works under the race detector
 //	test/kit/freecpu            delays the start of a fleet until the processors are free
+//	test/kit/frugal             saves processor time in the programs that a test starts
 //	test/kit/checkout           finds the checkout, and builds its programs
 //	test/kit/reference          keeps the generated parts of the manual equal to the code
 //	test/kit/awswords           finds words about AWS, which the platform static must not show

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/sleep"
+	"github.com/quorumd/quorumd/test/kit/frugal"
 	"github.com/quorumd/quorumd/test/kit/ports"
 	"github.com/quorumd/quorumd/test/world/fakesystemd"
 	"github.com/quorumd/quorumd/units"
@@ -113,7 +114,7 @@ func (n *labNode) quorumd(args ...string) (string, int) {
 func (n *labNode) quorumdUntil(ctx context.Context, args ...string) (string, int) {
 	n.t.Helper()
 	cmd := exec.CommandContext(ctx, "quorumd", args...)
-	cmd.Env = n.env
+	cmd.Env = frugal.Env(n.env...)
 	out, err := cmd.CombinedOutput()
 	if !errors.As(err, new(*exec.ExitError)) {
 		n.must(err)

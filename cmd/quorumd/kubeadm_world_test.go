@@ -28,6 +28,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/sleep"
 	"github.com/quorumd/quorumd/cmd/quorumd/internal/controlplane"
+	"github.com/quorumd/quorumd/test/kit/frugal"
 	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/kit/seeds"
 	"github.com/quorumd/quorumd/units"
@@ -146,7 +147,7 @@ func (w *kubeadmWorld) killTerminals() {
 // begin types a line into a new terminal.
 func (w *kubeadmWorld) begin(text string) *kubeadmTerminal {
 	c := &kubeadmTerminal{text: text, cmd: exec.Command("bash", "-c", text), lines: make(chan string, 1000)}
-	c.cmd.Dir, c.cmd.Env = w.dir, append([]string{"PATH=" + os.Getenv("PATH")}, w.env...)
+	c.cmd.Dir, c.cmd.Env = w.dir, append(frugal.Env("PATH="+os.Getenv("PATH")), w.env...)
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	out, err := c.cmd.StdoutPipe()
 	w.must(err)

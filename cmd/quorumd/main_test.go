@@ -25,6 +25,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/test/kit/frugal"
 	"github.com/quorumd/quorumd/test/kit/testca"
 )
 
@@ -63,6 +64,7 @@ func TestScripts(t *testing.T) {
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
+			env.Vars = frugal.Env(env.Vars...)
 			env.Setenv("QUORUMD_CONFIG", env.WorkDir+"/quorumd.yaml")
 			env.Setenv("DBUS_SYSTEM_BUS_ADDRESS", "unix:path="+env.WorkDir+"/no-bus")
 			testdata, err := filepath.Abs("testdata")

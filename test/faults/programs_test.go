@@ -9,16 +9,15 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/frugal"
 	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // withShortWaits replaces the agent by one whose rules wait a third as long (agent/internal/waits). It
 // keeps an agent that the flag -quorumd names.
-//
-// It also gives each process one thread and more memory. That saves a quarter of the processor time.
 func withShortWaits(t *testing.T, bin processhosts.Binaries) processhosts.Binaries {
-	bin.Runtime = []string{"GOMAXPROCS=1", "GOGC=400"}
+	bin.Runtime = frugal.Env()
 	if *quorumd != "" {
 		return bin
 	}

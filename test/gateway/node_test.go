@@ -21,6 +21,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/frugal"
 	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/world/processhosts"
@@ -55,6 +56,7 @@ func newNode(t *testing.T, issued time.Duration, env ...string) node {
 	if err != nil {
 		result.Fatal(t, err)
 	}
+	bin.Runtime = frugal.Env()
 	f, err := processhosts.New(processhosts.Config{Binaries: bin, AgentRestart: 10 * time.Millisecond,
 		AgentEnv: append(env, "QUORUMD_REBOOT_ALLOW_SMALL_CLUSTERS=true"),
 		Security: processhosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: issued, User: user, Password: password, OpenGateway: true}})

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/test/kit/frugal"
 	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 )
@@ -22,6 +23,7 @@ func TestLeaderLeaves(t *testing.T) {
 	}
 	bin, err := processhosts.Build(t.Context(), "3.6", "", os.Stderr)
 	must(err)
+	bin.Runtime = frugal.Env()
 	f, err := processhosts.New(processhosts.Config{Binaries: bin})
 	must(err)
 	defer func() { must(f.Close()) }()

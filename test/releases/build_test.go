@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/frugal"
 )
 
 var against = flag.String("against", "", "check this commit instead of the checkout")
@@ -73,7 +74,7 @@ func output(ctx context.Context, dir string, env []string, program string, args 
 
 // run runs a command of quorumd that needs no agent. It ignores this machine's configuration.
 func (b build) run(t *testing.T, args ...string) (string, error) {
-	return output(t.Context(), "", []string{"QUORUMD_CONFIG=" + os.DevNull}, b.binary, args...)
+	return output(t.Context(), "", frugal.Env("QUORUMD_CONFIG="+os.DevNull), b.binary, args...)
 }
 
 // runProgram runs a Go program that imports the packages of this build, and returns its output.

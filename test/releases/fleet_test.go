@@ -17,6 +17,7 @@ import (
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/frugal"
 	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 )
@@ -56,6 +57,7 @@ func launch(t *testing.T, b build, size int, cfg processhosts.Config) *cluster {
 	c := &cluster{t: t, ctx: ctx}
 	c.useForNewHosts(b)
 	cfg.Binaries, cfg.Provision = must(processhosts.Build(ctx, "3.6", b.binary, os.Stderr))(t), c.provision
+	cfg.Binaries.Runtime = frugal.Env()
 	if *logs != "" {
 		cfg.Logs = filepath.Join(*logs, t.Name())
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/quorumd/quorumd/test/kit/checkout"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/kit/freecpu"
+	"github.com/quorumd/quorumd/test/kit/frugal"
 	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/kit/seeds"
 	"github.com/quorumd/quorumd/test/world/processhosts"
@@ -50,7 +51,7 @@ var programs = sync.OnceValues(func() (bin processhosts.Binaries, err error) {
 		}
 	}
 	bin, err = processhosts.Build(ctx, "3.6", agent, os.Stderr)
-	bin.Runtime = []string{"GOMAXPROCS=1", "GOGC=400"} // saves processor time
+	bin.Runtime = frugal.Env()
 	return bin, err
 })
 

@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/frugal"
 	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/kit/result"
 )
@@ -336,8 +337,7 @@ func spawn(bin string, args []string, log string) (*process, error) {
 	}
 	p := &process{cmd: exec.Command(bin, args...), done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = out, out
-	p.cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=/nonexistent"} // without the caller's ETCD_* variables
-	p.cmd.Env = append(p.cmd.Env, "GOMAXPROCS=1", "GOGC=400")              // saves processor time
+	p.cmd.Env = frugal.Env("PATH="+os.Getenv("PATH"), "HOME=/nonexistent") // without the caller's ETCD_* variables
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	started := make(chan error, 1)
 	go func() {

@@ -15,7 +15,7 @@ import (
 // Binaries are the paths of the programs that every host of a fleet runs.
 type Binaries struct {
 	Quorumd, Etcd, Etcdctl string
-	// Runtime has variables for the Go runtime of the agent and of etcd, such as "GOMAXPROCS=1".
+	// Runtime has variables for the Go runtime of the agent, its commands and etcd, such as "GOMAXPROCS=1".
 	Runtime []string
 
 	clock bool // whether a test can change the clock of this etcd (see WithClock)

@@ -329,7 +329,7 @@ func (h *Host) unitsLocked() ([]fakesystemd.Unit, error) {
 			Name: AgentUnit, ExecStart: []string{h.Quorumd, "agent", "--config", h.ConfigFile()}, Stdout: &journal{host: h, file: out[h.Logs.Agent]},
 			// GOMEMLIMIT has the same value as in the shipped unit. The tests that call
 			// Fleet.Follow need the debug lines of the log.
-			Env:         slices.Concat([]string{"GOMEMLIMIT=192MiB", "QUORUMD_LOG_LEVEL=debug"}, cfg.Binaries.Runtime, h.AgentEnv()),
+			Env:         slices.Concat([]string{"GOMEMLIMIT=192MiB", "QUORUMD_LOG_LEVEL=debug"}, h.AgentEnv()),
 			NotifyReady: true, Restart: true, RestartDelay: cfg.AgentRestart, StopTimeout: 30 * time.Second,
 		},
 	}, nil
@@ -338,11 +338,11 @@ func (h *Host) unitsLocked() ([]fakesystemd.Unit, error) {
 // AgentEnv returns the environment that quorumd's commands on this host need to find AWS and the
 // configuration.
 func (h *Host) AgentEnv() []string {
-	return append([]string{
+	return slices.Concat([]string{
 		"AWS_ENDPOINT_URL=" + h.fleet.awsURL,
 		"AWS_EC2_METADATA_SERVICE_ENDPOINT=" + h.metadata,
 		"QUORUMD_CONFIG=" + h.ConfigFile(),
-	}, h.fleet.cfg.AgentEnv...)
+	}, h.fleet.cfg.Binaries.Runtime, h.fleet.cfg.AgentEnv)
 }
 
 // shutDown stops the units with SIGTERM, and then cuts the power.

@@ -20,6 +20,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/quorumd/quorumd/test/kit/frugal"
 )
 
 // HostSpec describes a host. Only Name and Addr are required.
@@ -240,7 +242,7 @@ func (h *Host) Exec(ctx context.Context, argv ...string) ([]byte, error) {
 		return nil, fmt.Errorf("%s on %s: %w", argv, h.name, ErrDown)
 	}
 	cmd := exec.CommandContext(ctx, "nsenter", append([]string{"-t", fmt.Sprint(leader), "-a", "--"}, argv...)...)
-	cmd.Env = []string{"PATH=/opt/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8", "HOME=/root", "SYSTEMD_COLORS=0"}
+	cmd.Env = frugal.Env("PATH=/opt/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8", "HOME=/root", "SYSTEMD_COLORS=0")
 	// nsenter forks to enter the pid namespace, so kill its process group.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
