@@ -310,7 +310,7 @@ func TestCorrupt(t *testing.T) {
 	for of, want := range map[model.MemberID]error{old.Member: ErrCorrupt, 0: ErrCorrupt, old.Member + 1: nil} {
 		survivor := *m
 		survivor.Dir = filepath.Join(t.TempDir(), "copy")
-		must(t, os.CopyFS(survivor.Dir, os.DirFS(m.Dir)))
+		copyData(t, m.Dir, survivor.Dir)
 		end, err := LastEntry(datadir.Dirs{Data: survivor.Dir})
 		must(t, err)
 		must(t, appendLog(&survivor, end, &etcdserverpb.InternalRaftRequest{ID: 1, Alarm: &etcdserverpb.AlarmRequest{

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -99,11 +99,19 @@ func stoppedWithUsers(ctx context.Context, t *testing.T, etcd string) (*etcdproc
 	return m, &pb.RequestHeader{ID: 1, Username: "app", AuthRevision: status.AuthRevision}
 }
 
+// copyData copies a data directory. It does not write the 128 MB of zeros that etcd has reserved for its log.
+func copyData(t *testing.T, from, to string) {
+	t.Helper()
+	if out, err := exec.CommandContext(t.Context(), "cp", "-R", "--sparse=always", from, to).CombinedOutput(); err != nil {
+		t.Fatalf("copy %s: %v: %s", from, err, out)
+	}
+}
+
 // withRequest returns a copy of a stopped member whose log ends with the committed request.
 func withRequest(t *testing.T, m *etcdproc.Member, user *pb.RequestHeader, c refusedRequest) *etcdproc.Member {
 	survivor := *m
 	survivor.Dir = filepath.Join(t.TempDir(), "copy")
-	must(t, os.CopyFS(survivor.Dir, os.DirFS(m.Dir)))
+	copyData(t, m.Dir, survivor.Dir)
 	end, err := LastEntry(datadir.Dirs{Data: survivor.Dir})
 	must(t, err)
 	var requests []*pb.InternalRaftRequest
