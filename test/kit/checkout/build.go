@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"syscall"
 )
 
 var comments = regexp.MustCompile(`(?m)^#.*`)
@@ -57,7 +58,15 @@ func update(ctx context.Context, path, source string, progress io.Writer, tags [
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	// Build in a new directory, because another process may be running or building the program.
+	lock, err := os.Create(path + ".lock")
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil { // waits while another process builds it
+		return err
+	}
+	// Build in a new directory, because another process may be running the program.
 	dir, err := os.MkdirTemp(filepath.Dir(path), "new")
 	if err != nil {
 		return err
