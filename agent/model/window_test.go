@@ -157,17 +157,13 @@ func (k *walker) isOpen(t time.Time) bool {
 // TestWindowsAgainstModel compares random windows with the model (walker), minute by minute, around
 // clock changes and at other times.
 func TestWindowsAgainstModel(t *testing.T) {
-	rounds := 60
-	if long.LeftOut(t) {
-		rounds = 15
-	}
 	zones := []*time.Location{nil}
 	for _, name := range []string{"Europe/Berlin", "America/New_York", "Australia/Lord_Howe", "Africa/Casablanca", "Asia/Kolkata", "America/Sao_Paulo", "Pacific/Apia", "America/Havana"} {
 		zones = append(zones, zoneOf(t, name))
 	}
 	// On most of these days, the clock of one of the zones changes.
 	days := []string{"2026-03-29", "2026-10-25", "2026-03-08", "2026-11-01", "2026-10-04", "2026-04-05", "2026-02-15", "2026-03-22", "2011-12-30", "2018-11-04", "2018-02-18", "2026-06-10"}
-	for seed := range uint64(rounds) {
+	for seed := range long.Repeats(t, 60) {
 		r := rand.New(rand.NewPCG(seed, 7))
 		var w Windows
 		for range 1 + r.IntN(3) {

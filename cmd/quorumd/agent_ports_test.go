@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/test/kit/ports"
 )
 
@@ -32,6 +33,7 @@ const (
 
 // TestPortFoundInUse restarts the agent while an etcd with an owner is stopped, as a boot does.
 func TestPortFoundInUse(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	n := newLabNode(t, "none")
 	stopEtcd := n.hold(agentsPort, metricsPort, fleetLockPort)
@@ -55,6 +57,7 @@ func TestPortFoundInUse(t *testing.T) {
 
 // TestPortInUnit gives etcd's unit a port that the agent has already opened, and then takes it back.
 func TestPortInUnit(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	n := newLabNode(t, "etcd.service")
 	n.start()

@@ -13,6 +13,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/test/kit/long"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -70,6 +71,7 @@ func TestNewAssetTag(t *testing.T) {
 
 // TestMovedMachine follows the advice after a move to another hypervisor.
 func TestMovedMachine(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	n := newLabNode(t, "etcd.service")
 	store := n.saveMember()

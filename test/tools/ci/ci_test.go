@@ -19,6 +19,7 @@ import (
 // directory. The subtests fail as often as setFailures says.
 func project(t *testing.T) {
 	t.Helper()
+	long.Test(t) // it compiles a program
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{
 		"go.mod": "module example\n\ngo 1.26\n",
@@ -107,7 +108,6 @@ func passes(t *testing.T, p plan) (ok bool, output string) {
 
 // TestRepetitions checks which kinds of failures are repeated, and how often.
 func TestRepetitions(t *testing.T) {
-	long.Test(t)
 	project(t)
 	for _, c := range []struct {
 		fails map[string]int
