@@ -26,7 +26,7 @@ func GoEnv() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS="+comments.ReplaceAllString(string(flags), "")), nil
+	return append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS="+os.Getenv("GOFLAGS")+" "+comments.ReplaceAllString(string(flags), "")), nil
 }
 
 // GoBuild runs go build in a directory. The program is static and stripped, like a release.
