@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // TestRestartsOfUnresponsiveMemberAreLimited checks a member that becomes unresponsive again after
@@ -13,6 +14,7 @@ import (
 // if the agent itself restarts in between. Then the agent must release the lock. After the member
 // has served for a while, the count of restarts must start at zero again.
 func TestRestartsOfUnresponsiveMemberAreLimited(t *testing.T) {
+	long.Test(t)
 	cfg := model.DefaultConfig()
 	v := stuckView(know.Unresponsive, know.Serving, know.Serving)
 	v.Members.Err, v.Members.Value.Via = "", 2

@@ -271,6 +271,7 @@ func nextAt(now time.Time, st model.State, v model.View) (model.State, model.Dec
 // etcd, whatever the faulty agent reports. This node's member knows a leader, and the third member
 // never reports that it has no leader.
 func TestOneAgentCannotCauseRestart(t *testing.T) {
+	long.Test(t)
 	for _, faulty := range []know.MemberState{know.NoReport, know.Leaderless, know.Unresponsive, know.Starting, know.KnowsLeader, know.Inconclusive} {
 		for _, third := range []know.MemberState{know.Serving, know.NoReport, know.Starting, know.Inconclusive} {
 			v := stuckView(know.KnowsLeader, faulty, third)

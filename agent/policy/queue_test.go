@@ -8,12 +8,14 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/test/kit/long"
 )
 
 // TestBlockedNodeLeavesQueue checks a node that is first in the lock's queue and cannot continue,
 // because another member does not respond. The node must leave the queue. Otherwise it could block
 // the node of the unresponsive member, which needs the lock to restart that member.
 func TestBlockedNodeLeavesQueue(t *testing.T) {
+	long.Test(t)
 	client := func() model.View {
 		v := updated()
 		v.RebootSignals = nil
