@@ -48,8 +48,8 @@ PACKAGES ?=
 # The limit for each package of make test, make test-all and make race. Go's default is too short on a busy machine.
 TIMEOUT ?= 20m
 only    := $(if $(RUN),-run "$$RUN")
-# Tests with real processes mostly wait, so a small machine runs more of them than it has processors.
-lanes   := $(if $(filter 1 2 3,$(shell getconf _NPROCESSORS_ONLN)),-p 4 -parallel 4)
+# Tests with real processes mostly wait, so a small machine runs more packages than it has processors.
+lanes   := $(if $(filter 1 2 3,$(shell getconf _NPROCESSORS_ONLN)),-p 4)
 # The newest version of each supported minor version of etcd, oldest first. Each version has a
 # directory in test/etcd.
 ETCDS   := 3.5 3.6 3.7

@@ -17,7 +17,6 @@ import (
 
 // TestMinDeleted replays a range, a transaction and the end of a lease, with and without Watch.
 func TestMinDeleted(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	m := etcdproc.Start(t, []string{"m"}, etcdproc.Options{}).Members()[0]
 	c := client(t, m)

@@ -19,7 +19,6 @@ func emptyJob(m *etcdproc.Member, token string) Job {
 // TestEmptyClusters starts one empty cluster after another on a node that keeps nothing of them. Each must
 // begin above the revisions of the earlier ones.
 func TestEmptyClusters(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	c := newChain(ctx, t)
 	for _, token := range []string{"first", "second", "ahead of the clock"} {
@@ -34,7 +33,6 @@ func TestEmptyClusters(t *testing.T) {
 
 // TestEmptyClusterKeepsData checks that an empty cluster never takes the place of a member.
 func TestEmptyClusterKeepsData(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	c := newChain(ctx, t)
 	job := emptyJob(c.Member, "empty")
@@ -52,7 +50,6 @@ func TestEmptyClusterKeepsData(t *testing.T) {
 // TestEmptyClusterAfterCrash interrupts a job at each step. Then the same job, or that of a later
 // request, must result in a cluster without keys.
 func TestEmptyClusterAfterCrash(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	c := newChain(ctx, t)
 	for step := 1; step <= 3; step++ {

@@ -17,6 +17,9 @@ import (
 )
 
 // TestMain lets this test binary run as the child process of [RunChild].
+//
+// The tests of this package must not be parallel. Between fork and exec, a child of one test shares the file
+// locks of all others, so a job can find the lock of the job before it.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == ChildCommand {
 		if err := Child(context.Background(), os.Stdin, os.Stdout); err != nil {
@@ -32,7 +35,6 @@ func TestMain(m *testing.M) {
 // the snapshot, even if etcd was killed. While etcd runs, Export must return an error. While Export
 // reads the data, etcd must not start.
 func TestExport(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
 	m := cl.Member("i-a")

@@ -11,7 +11,6 @@ import (
 
 // TestLeases restores a snapshot with its leases, and without them. Only the last revision of a key decides.
 func TestLeases(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
 	c := client(t, m)

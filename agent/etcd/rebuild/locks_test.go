@@ -19,7 +19,6 @@ import (
 // TestLocks checks a cluster in which members and workers hold their locks and wait for them. These
 // claims must stay only if the job says so. A pause and the keys of clients always stay.
 func TestLocks(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
 	agent := func(instance model.InstanceID, group string) *etcd.Client {

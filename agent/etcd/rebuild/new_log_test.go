@@ -18,7 +18,6 @@ import (
 // TestOldTokens checks that each new cluster refuses the newest token of the cluster before it. With
 // a lower raft index, etcd would not respond.
 func TestOldTokens(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
 	backup := saveWithAuth(ctx, t, m)
@@ -66,7 +65,6 @@ func saveWithAuth(ctx context.Context, t *testing.T, m *etcdproc.Member) string 
 // TestNewLog checks the new log with a member that is killed before and after its own snapshots, and
 // as the source of a further cluster.
 func TestNewLog(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{Args: []string{"--snapshot-count", "10"}}).Member("i-a")
 	_, err := client(t, m).Put(ctx, "key", "value")
@@ -107,7 +105,6 @@ func TestNewLog(t *testing.T) {
 // TestLowIndexWithoutUsers checks that a cluster without users gets a log that a new member can join
 // without a further write.
 func TestLowIndexWithoutUsers(t *testing.T) {
-	t.Parallel()
 	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
 	m.Kill()
 	job := jobFor(m, "no users")
@@ -120,7 +117,6 @@ func TestLowIndexWithoutUsers(t *testing.T) {
 }
 
 func TestFirstIndex(t *testing.T) {
-	t.Parallel()
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	const clock = 1_767_225_600_000_000
 	for _, c := range []struct {

@@ -63,7 +63,6 @@ func jobFor(m *etcdproc.Member, token string) Job {
 // cluster must contain all writes for which a client got a success. A member that joins later must
 // get the same data.
 func TestRun(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	cl := etcdproc.Start(t, []string{"i-a", "i-b", "i-c"}, etcdproc.Options{Args: []string{"--snapshot-count", "200"}})
 	c := client(t, cl.Member("i-a"))
@@ -134,7 +133,6 @@ func TestRun(t *testing.T) {
 // committed. The next leader has sent it a snapshot with a lower index, which replaces these
 // entries. The new cluster must not contain them.
 func TestDiscardedEntries(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
 	_, err := client(t, m).Put(ctx, "key", "value")
@@ -248,7 +246,6 @@ func checkJoin(ctx context.Context, t *testing.T, cl *etcdproc.Cluster, first *e
 
 // TestRunAgain interrupts Run at each step and then runs the job again.
 func TestRunAgain(t *testing.T) {
-	t.Parallel()
 	for name, logs := range map[string]string{"log next to the data": "log", "log inside the data directory": "data/log"} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -299,7 +296,6 @@ func runAgain(t *testing.T, data, logs string) {
 // the alarm names no member, the data of any member can be wrong. But an alarm of another member,
 // which is lost, must not prevent the recovery.
 func TestCorrupt(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
 	_, err := client(t, m).Put(ctx, "key", "value")
@@ -335,7 +331,6 @@ func TestCorrupt(t *testing.T) {
 
 // TestOlderEtcd checks that a node keeps its data if its etcd could not start the new cluster.
 func TestOlderEtcd(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
 	m.WaitClusterVersion()
@@ -355,7 +350,6 @@ func TestOlderEtcd(t *testing.T) {
 // TestNoSpace checks a disk with too little space for a copy of the database. Run must report how
 // much space is missing, and must not change the old data.
 func TestNoSpace(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
 	m.Kill()
@@ -389,7 +383,6 @@ func runUntil(ctx context.Context, job Job, step int) (err error) {
 // restored files must belong to the owner of the data directory. Run must not look for a user named
 // etcd, because Fedora CoreOS has none.
 func TestSnapshot(t *testing.T) {
-	t.Parallel()
 	long.Keep(t)
 	ctx := withTimeout(t)
 	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
@@ -479,7 +472,6 @@ func TestSnapshot(t *testing.T) {
 }
 
 func TestNewer(t *testing.T) {
-	t.Parallel()
 	for _, c := range []struct {
 		a, b string
 		want bool

@@ -22,7 +22,6 @@ import (
 
 // TestKnownApplier fails when the applier gets a version that refusal.go does not describe.
 func TestKnownApplier(t *testing.T) {
-	t.Parallel()
 	if Newer(version.Version, "3.7.0") {
 		t.Errorf("the applier is from etcd %s: add what it refuses, and 3.7 applies, to refusal.go", version.Version)
 	}
@@ -148,7 +147,6 @@ func etcdApplies(t *testing.T, m *etcdproc.Member) bool {
 // TestRefusedRequests gives each log to Run, and to the real etcd. Run must fail if that etcd applies
 // the request, and must not fail for a request that each etcd refuses.
 func TestRefusedRequests(t *testing.T) {
-	t.Parallel()
 	m, user := stoppedWithUsers(withTimeout(t), t, "")
 	before, err := Describe(t.Context(), databaseIn(m.Dir), true)
 	must(t, err)
@@ -171,7 +169,6 @@ func TestRefusedRequests(t *testing.T) {
 // TestAfterUncertainLog checks the ways to continue with a log whose result is unknown. The last backup
 // of the member must have its database, and the advice in the error must work.
 func TestAfterUncertainLog(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	m, user := stoppedWithUsers(ctx, t, "3.6")
 	m = withRequest(t, m, user, refusedRequests()[0])

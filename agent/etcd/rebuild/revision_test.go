@@ -88,7 +88,6 @@ func (c *chain) loseDisk(t *testing.T) {
 // TestRevisionWithoutWitness restores one backup again and again, on nodes that know nothing about the
 // clusters in between.
 func TestRevisionWithoutWitness(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	c := newChain(ctx, t)
 	c.serve(ctx, t, jobFor(c.Member, "recovery"))
@@ -100,7 +99,6 @@ func TestRevisionWithoutWitness(t *testing.T) {
 
 // TestRevisionAheadOfClock checks the witnesses of a revision that this node's clock has not reached.
 func TestRevisionAheadOfClock(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	c := newChain(ctx, t)
 	c.seen = 1 << 55
@@ -115,7 +113,6 @@ func TestRevisionAheadOfClock(t *testing.T) {
 
 // TestRevisionOfInterruptedJob continues a job whose data was complete before another cluster served.
 func TestRevisionOfInterruptedJob(t *testing.T) {
-	t.Parallel()
 	ctx := withTimeout(t)
 	c := newChain(ctx, t)
 	job := c.restore("interrupted")
