@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"crypto/x509"
 	"errors"
 	"log/slog"
 	"net"
@@ -36,6 +37,8 @@ func TestServerTLS(t *testing.T) {
 	must(t, good.AcquireLock(ctx, claim(model.LockForLeave, 1, clusterID(t, good))))
 
 	bad := clientOf(t, m, cl.ClientURLs(), withTLS(t, certs.Files{CA: other.File}))
+	// Go otherwise reads the system's CAs during the handshake, which can outlast its timeout under the race detector.
+	must(t, errOf(x509.SystemCertPool()))
 	plain := clientOf(t, m, cl.ClientURLs())
 	for what, err := range map[string]error{
 		"probe with the wrong CA": errOf(bad.Probe(ctx, m.ClientURL)), "read the members with the wrong CA": errOf(bad.Members(ctx)),
