@@ -38,6 +38,8 @@ type View struct {
 	LogCheck LogCheck
 	// NoBackupRoom is the directory of the backups if the next one would take etcd's reserve, or empty.
 	NoBackupRoom string
+	// StoreUse is what this agent tells the others about its backup store.
+	StoreUse StoreUse
 
 	// Comparison is the result of this agent's last [CompareData], or zero.
 	Comparison Comparison
@@ -317,6 +319,8 @@ type Peer struct {
 	Log LogReport
 	// NoBackupRoom is View.NoBackupRoom of that agent.
 	NoBackupRoom string
+	// StoreUse is View.StoreUse of that agent.
+	StoreUse StoreUse
 	// CAAnswer is zero if that agent has none, or is of an earlier release. No rule uses it.
 	CAAnswer CAAnswer
 }
