@@ -36,6 +36,8 @@ type Config struct {
 	// snapshots to a directory in Dir.
 	Backups   bool
 	BackupURL string
+	// LocalStores gives each host its own directory instead, see [Host.BackupDir]. It requires Backups.
+	LocalStores bool
 	// AgentRestart is RestartSec= of quorumd.service; default 2 s, as shipped.
 	AgentRestart time.Duration
 	// EtcdRestart is RestartSec= of etcd-member.service; default 10 s, as shipped.
@@ -117,7 +119,7 @@ func (c *Config) prepare() (ownsDir bool, err error) {
 			return ownsDir, err
 		}
 	}
-	if c.Backups {
+	if c.Backups && !c.LocalStores {
 		if c.BackupURL == "" {
 			dir := filepath.Join(c.Dir, "backups")
 			if err := os.MkdirAll(dir, 0o755); err != nil {

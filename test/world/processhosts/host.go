@@ -135,7 +135,7 @@ func (h *Host) provision() error {
 	if err := h.mountVolume(); err != nil {
 		return err
 	}
-	for _, dir := range []string{h.Dir, h.StateDir(), h.DataDir()} {
+	for _, dir := range []string{h.Dir, h.StateDir(), h.DataDir(), h.BackupDir()} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
@@ -342,7 +342,17 @@ func (h *Host) AgentEnv() []string {
 		"AWS_ENDPOINT_URL=" + h.fleet.awsURL,
 		"AWS_EC2_METADATA_SERVICE_ENDPOINT=" + h.metadata,
 		"QUORUMD_CONFIG=" + h.ConfigFile(),
-	}, h.fleet.cfg.Binaries.Runtime, h.fleet.cfg.AgentEnv)
+	}, h.storeEnv(), h.fleet.cfg.Binaries.Runtime, h.fleet.cfg.AgentEnv)
+}
+
+// BackupDir returns the directory of the host's store. It requires Config.LocalStores.
+func (h *Host) BackupDir() string { return filepath.Join(h.Dir, "backups") }
+
+func (h *Host) storeEnv() []string {
+	if !h.fleet.cfg.LocalStores {
+		return nil
+	}
+	return []string{"QUORUMD_BACKUP_URL=file://" + h.BackupDir()}
 }
 
 // shutDown stops the units with SIGTERM, and then cuts the power.
