@@ -49,6 +49,8 @@ const (
 	CmdForgetMachine
 	CmdRemoveMember
 	CmdSetupKubeadm
+	CmdRestore
+	CmdPrepareRestore
 
 	// NumCommandKinds is not a command.
 	NumCommandKinds
@@ -84,6 +86,8 @@ var commandWords = [NumCommandKinds]string{
 	CmdForgetMachine:   ForgetCommand("machine"),
 	CmdRemoveMember:    "etcdctl member remove",
 	CmdSetupKubeadm:    "quorumd setup-kubeadm",
+	CmdRestore:         "quorumd restore --others-stopped",
+	CmdPrepareRestore:  "quorumd kubeadm prepare",
 }
 
 // String returns the words with which each command of this kind begins.

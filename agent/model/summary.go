@@ -108,6 +108,8 @@ func (s Summary) Line() say.Text {
 	switch {
 	case s.State == ClusterOK && s.Cause != "", s.Reason == DataDiffers && s.State != ClusterDown: // such a member still votes
 		line = problem.HealthyBut
+	case s.Reason == WarnDataWentBack:
+		line = problem.HealthyBut
 	case s.State == ClusterOK && s.MayFail == 0:
 		line = problem.NoneSpare
 	case s.State == ClusterOK:

@@ -38,6 +38,9 @@ type View struct {
 	LogCheck LogCheck
 	// NoBackupRoom is the directory of the backups if the next one would take etcd's reserve, or empty.
 	NoBackupRoom string
+	// Breaks are those that this node has seen, or has learned from its store and the other agents. The oldest is
+	// first. Their backups are in this node's store.
+	Breaks []Break
 	// StoreUse is what this agent tells the others about its backup store.
 	StoreUse StoreUse
 
@@ -321,6 +324,8 @@ type Peer struct {
 	NoBackupRoom string
 	// StoreUse is View.StoreUse of that agent.
 	StoreUse StoreUse
+	// Breaks is View.Breaks of that agent.
+	Breaks []Break
 	// CAAnswer is zero if that agent has none, or is of an earlier release. No rule uses it.
 	CAAnswer CAAnswer
 }

@@ -51,6 +51,7 @@ const (
 	WarnLowDiskSpace        = "LowDiskSpace"
 	WarnActionFailing       = "ActionFailing"
 	WarnStateLost           = "StateLost"
+	WarnDataWentBack        = "DataWentBack"
 	WarnCertificateExpiring = "CertificateExpiring"
 	WarnCAExpiring          = "CAExpiring"
 	WarnOldCAAccepted       = "OldCAAccepted"
