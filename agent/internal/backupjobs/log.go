@@ -27,6 +27,8 @@ const (
 	markWait = 5 * time.Second
 	// logStoreTimeout ends a request to the store that hangs, so that another node takes over.
 	logStoreTimeout = 30 * time.Second
+	// lastUploadTimeout is for how long the uploads outlast their task. It also delays the end of the agent.
+	lastUploadTimeout = 2 * time.Second
 )
 
 var errOtherHistory = errors.New(string(backuprules.OtherHistory))
@@ -83,7 +85,7 @@ func (l *LogUploader) attempt(ctx context.Context, lost lostError, current func(
 		return err
 	}
 	upload := func(r backup.LogRange) error {
-		return (&logUpload{LogUploader: l, url: v.MemberURL(), db: db, current: current}).run(ctx, r)
+		return (&logUpload{LogUploader: l, url: v.MemberURL(), db: db, applied: db.Applied, current: current}).run(ctx, r)
 	}
 	cause := backuprules.AtStart(r.ForRules(), time.Now())
 	if lost.in.Cluster == db.Cluster && !r.Follows(lost.in) {
@@ -91,7 +93,7 @@ func (l *LogUploader) attempt(ctx context.Context, lost lostError, current func(
 	}
 	if cause == backuprules.NoCause {
 		err = upload(r)
-		l.gap, cause = l.gap.AfterFailure(failureOf(err), r.End.Sum, time.Now(), l.GapWait)
+		l.gap, cause = l.gap.AfterFailure(failureOf(err), r.End.Sum, time.Now(), backuprules.GapWaitOf(&v, l.GapWait))
 	}
 	if cause == backuprules.NoCause {
 		return err
@@ -143,6 +145,9 @@ type logUpload struct {
 	// stored is the segment whose last entry the member must have, too. It is zero after the comparison.
 	stored backup.Segment
 	tail   backuprules.Tail
+	// applied is the member's index in the last interval, and revision is that of the last mark.
+	applied  uint64
+	revision int64
 
 	// uploaded is the last entry that the store must have, and restorable is the result of the last check for it.
 	uploaded   atomic.Pointer[model.LogPoint]
@@ -191,8 +196,12 @@ func (u *logUpload) run(ctx context.Context, r backup.LogRange) (err error) {
 }
 
 // repeat uploads the new writes in each interval after last. It reports that only while they can be restored.
-func (u *logUpload) repeat(ctx context.Context, last time.Time) error {
-	for sleep.For(ctx, min(readLogEvery, time.Until(last.Add(u.Every)))) {
+// When task ends, it uploads once more, because the next uploader can lack these entries, and lacks their times.
+func (u *logUpload) repeat(task context.Context, last time.Time) error {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(task))
+	defer cancel()
+	defer context.AfterFunc(task, func() { sleep.For(ctx, lastUploadTimeout); cancel() })()
+	for sleep.For(task, min(readLogEvery, time.Until(last.Add(u.Every)))) {
 		if time.Since(last) < u.Every {
 			if err := u.poll(ctx); err != nil {
 				return err
@@ -207,7 +216,10 @@ func (u *logUpload) repeat(ctx context.Context, last time.Time) error {
 			u.current(u.db.Cluster, last)
 		}
 	}
-	return context.Cause(ctx)
+	if err := u.uploadWrites(ctx); err != nil {
+		u.Log.Debug("cannot upload the end of the log", "error", err)
+	}
+	return context.Cause(task)
 }
 
 // uploadWrites makes sure that the store has all writes that the member has applied.
@@ -219,10 +231,16 @@ func (u *logUpload) uploadWrites(ctx context.Context) error {
 	if db.Cluster != u.db.Cluster || db.Member != u.db.Member || db.Version != u.db.Version {
 		return errors.New("the node has another member or another version of etcd now")
 	}
+	// An etcd that starts with other data reuses the names of its files. Reading beyond their end finds no
+	// entries, as in a cluster without writes.
+	if db.Applied < u.applied || db.Revision < u.revision {
+		return errors.New("the data of the node's member has gone back")
+	}
+	u.applied = db.Applied
 	if err := u.poll(ctx); err != nil {
 		return err
 	}
-	if u.tail.NeedsMark(u.follower.HoldsWrite(), u.follower.End(), db.Applied) {
+	if db.Revision != u.revision || u.tail.NeedsMark(u.follower.HoldsWrite(), u.follower.End(), db.Applied) {
 		return u.mark(ctx)
 	}
 	return u.checkData()
@@ -248,6 +266,7 @@ func (u *logUpload) mark(ctx context.Context) error {
 			return errOtherHistory
 		}
 	}
+	u.revision = revision
 	u.follower.Expect(key, revision)
 	for until := time.Now().Add(markWait); ; {
 		late := time.Now().After(until)

@@ -83,6 +83,14 @@ const (
 // GapWait is the time in which each other node notices that an upload of the log fails, and takes over.
 const GapWait = 15 * time.Second
 
+// GapWaitOf returns how long a node waits for the others to close a gap. They cannot if the store is its own.
+func GapWaitOf(v *model.View, shared time.Duration) time.Duration {
+	if v.HasOwnStore() {
+		return 0
+	}
+	return shared
+}
+
 // Gap is what an agent remembers about the end of a range that it cannot continue. It begins as zero.
 type Gap struct {
 	end   string
