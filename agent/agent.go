@@ -179,6 +179,9 @@ func (a *Agent) Run(until context.Context) error {
 	if a.deps.ReviewBackups != nil {
 		g.Go(func() error { a.reviewBackups(ctx); return nil })
 	}
+	if a.deps.IdentifyStore != nil {
+		g.Go(func() error { a.identifyStore(ctx); return nil })
+	}
 	if a.deps.MakeRoom != nil {
 		g.Go(func() error { a.keepRoom(ctx); return nil })
 	}

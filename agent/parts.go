@@ -30,6 +30,7 @@ type Deps struct {
 	Backups       Backups         // nil if no backups are configured
 	PruneBackups  BackupPruner    // nil if all backups stay
 	MakeRoom      RoomKeeper      // nil unless the backups are in a directory
+	IdentifyStore StoreIdentifier // nil unless the backups are in a directory
 	UploadLog     LogUploader     // nil without backup.log
 	ReviewBackups BackupReviewer  // nil if no backups are configured
 	LocalEtcd     LocalEtcdReader // nil disables the detection of a stuck etcd

@@ -40,6 +40,8 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 		all.PruneBackups = b.Prune
 	}
 	if store.Dir() != "" {
+		b.Claims = func() backupjobs.Claims { return n.loop.Load() } // only the tasks of the loop wait for a turn
+		all.IdentifyStore = (&backupjobs.Identifier{Backups: b}).Identify
 		all.MakeRoom = (&backupjobs.RoomKeeper{Backups: b, CutsLog: c.Log.On()}).MakeRoom
 	}
 	n.backups.Store(b)

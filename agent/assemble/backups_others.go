@@ -50,6 +50,7 @@ func (n *node) noteOtherBackups(ctx context.Context) {
 			continue
 		}
 		all := withReportedBackups(saved, p.View)
+		dropCovered(all, &p.View, model.LastOf(p.Decision.SavedUntil, p.Decision.NewestBackup.Current))
 		if maps.Equal(all, saved) {
 			continue
 		}
@@ -77,6 +78,15 @@ func withReportedBackups(saved record.OtherBackups, v model.View) record.OtherBa
 		maps.DeleteFunc(all, func(id model.InstanceID, _ model.NamedBackup) bool { return !slices.Contains(listed, id) })
 	}
 	return all
+}
+
+// dropCovered removes the backups in other stores that began before the time own, up to which this node's store has
+// all writes. The nodes take turns, so one of them always has the newest snapshot, even of the same data.
+func dropCovered(all record.OtherBackups, v *model.View, own time.Time) {
+	maps.DeleteFunc(all, func(id model.InstanceID, b model.NamedBackup) bool {
+		f := v.Peers[id]
+		return !v.SharesStore(id) && f.Value.NamedBackup.Name == b.Name && own.After(f.Value.Backup.ReadAt(f.At).Taken)
+	})
 }
 
 // MissingBackup describes the newest backup of another node if this node lacks it, has no later one without a mark,

@@ -5,10 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/internal/replay"
@@ -19,59 +18,44 @@ import (
 
 // This file tells the commands that read the stored log what it should contain, and which nodes can have the rest.
 
-// noteUploaders saves which nodes upload the log, until ctx ends. It writes only when that changes.
-func (n *node) noteUploaders(ctx context.Context) {
-	var saved record.Uploaders
-	var cluster model.ClusterID
-	failing := false
+// noteLaterLog saves whether this node's log is behind that of another node, until ctx ends. Without etcd, a command
+// could not tell that from a cluster without writes.
+func (n *node) noteLaterLog(ctx context.Context) {
+	saved, failing := n.store.LoadLaterLog(), false
 	for n.cfg.Backup.Log.On() && n.awaitNextNote(ctx) {
 		p := n.published()
-		if p == nil || p.View.Record.Cluster == 0 {
+		if p == nil {
 			continue
 		}
-		if id := p.View.Record.Cluster; id != cluster {
-			cluster, saved = id, n.store.LoadUploaders(id)
-		}
-		all := withReportedUploads(saved, p.View, p.Decision.LogRole)
-		if maps.Equal(all, saved) {
+		next := laterLog(saved, &p.View, p.Decision.SavedUntil, replay.Witness{Every: n.cfg.Backup.Log.Every}.Lag())
+		if next == saved {
 			continue
 		}
-		err := n.store.SaveUploaders(cluster, all)
+		err := n.store.SaveLaterLog(next)
 		if err == nil {
-			saved = all
+			saved = next
 		} else if !failing {
-			n.log.Warn("cannot save which nodes upload the log", "error", err)
+			n.log.Warn("cannot save that another node has a later log", "error", err)
 		}
 		failing = err != nil
 	}
 }
 
-// uploadJitter is more than the error of a time that comes from another agent's report of an age.
-const uploadJitter = 5 * time.Second
-
-// withReportedUploads returns the saved uploaders, updated with this agent's role and the reports of the others.
-func withReportedUploads(saved record.Uploaders, v model.View, own model.BackupRole) record.Uploaders {
-	all := record.Uploaders{}
-	for _, id := range v.Group.Value.Fleet() {
-		was, report := saved[id], v.Peers[id]
-		role, uploaded := report.Value.Log.Role, report.Value.Log.Uploaded
-		if id == v.Self.Instance {
-			role = own
-		}
-		last := uploaded.ReadAt(report.At).Current
-		switch uploads := role == model.BackupsWorking; {
-		case role == "": // this agent has no report of that one
-		case uploads != was.Uploads:
-			was = record.Uploader{Uploads: uploads, At: v.Now.UTC()}
-		case !uploads && uploaded.Cluster == v.Record.Cluster && last.Sub(was.At) > uploadJitter: // while this agent was stopped
-			was.At = last.UTC()
-		}
-		all[id] = was
-	}
-	if len(all) == 0 {
+// laterLog returns what to save if this node's store has all writes up to the time own, which can be zero. A saved
+// value stays until the store has caught up. lag is by how much two healthy logs can differ.
+func laterLog(saved record.LaterLog, v *model.View, own time.Time, lag time.Duration) (later record.LaterLog) {
+	if saved.Cluster == v.Record.Cluster && own.Before(saved.Until) {
 		return saved
 	}
-	return all
+	newest := cmp.Or(own, v.Started).Add(lag)
+	for id, f := range v.Peers {
+		theirs := f.Value.Log.Uploaded.ReadAt(f.At)
+		isOfCluster := theirs.Cluster != 0 && theirs.Cluster == v.Record.Cluster
+		if isOfCluster && !v.SharesStore(id) && theirs.Current.After(newest) {
+			newest, later = theirs.Current, record.LaterLog{Cluster: theirs.Cluster, Node: id, Until: theirs.Current.UTC()}
+		}
+	}
+	return later
 }
 
 // CommandClient returns a client for a command, with the agent's certificates and password. It needs neither
@@ -112,13 +96,12 @@ func Witness(ctx context.Context, cfg config.Config) replay.Witness {
 	if !mayHaveOwnStore(cfg) {
 		return w
 	}
-	all := state.LoadUploaders(w.Cluster)
-	for _, id := range slices.Sorted(maps.Keys(all)) {
-		if u := all[id]; id == rec.Instance {
-			w.Uploads = u.Uploads
-		} else {
-			w.Others = append(w.Others, replay.Node{Name: id, Uploads: u.Uploads, At: u.At})
-		}
+	if l := state.LoadLaterLog(); l.Node != "" && l.Cluster == w.Cluster {
+		w.Others = []replay.Node{{Name: l.Node, At: l.Until}}
 	}
+	ctx, cancel := context.WithTimeout(ctx, ownBackupsTimeout)
+	defer cancel()
+	store, err := backup.Open(ctx, cfg.Backup.URL, StoreOptions(cfg.Backup))
+	w.OwnStore = err == nil && len(rec.Voters) > 1 && store.Local(ctx)
 	return w
 }

@@ -4,30 +4,42 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 )
 
-// TestReportedUploads checks what an agent learns after a restart, and that a steady cluster changes no file.
-func TestReportedUploads(t *testing.T) {
+func TestLaterLog(t *testing.T) {
 	now := time.Unix(1e9, 0).UTC()
-	earlier := now.Add(-time.Hour)
-	v := model.View{Now: now, Self: model.Self{Instance: "self"}, Record: model.Record{Cluster: 1}, Peers: map[model.InstanceID]model.Fact[model.Peer]{
-		"now":     {At: now, Value: model.Peer{Log: model.LogReport{Role: model.BackupsWorking}}},
-		"between": {At: now, Value: model.Peer{Log: model.LogReport{Role: model.BackupsStandby, Uploaded: model.BackupAge{Cluster: 1, Current: time.Minute}}}},
-	}}
-	for _, id := range []model.InstanceID{"self", "now", "between", "silent"} {
-		v.Group.Value.Instances = append(v.Group.Value.Instances, model.GroupInstance{ID: id})
-	}
-	saved := record.Uploaders{"self": {Uploads: true, At: earlier}, "silent": {At: earlier}, "removed": {At: earlier}}
-	want := record.Uploaders{"self": {At: now}, "now": {Uploads: true, At: now}, "between": {At: now.Add(-time.Minute)}, "silent": {At: earlier}}
-	for range 2 {
-		saved = withReportedUploads(saved, v, model.BackupsStandby)
-		if diff := cmp.Diff(want, saved); diff != "" {
-			t.Errorf("the uploaders (-want +got):\n%s", diff)
+	other := model.Peer{StoreUse: model.StoreUse{ID: "b"}, Log: model.LogReport{Uploaded: model.BackupAge{Cluster: 9}}}
+	none, behind := record.LaterLog{}, record.LaterLog{Cluster: 9, Node: "b", Until: now}
+	for name, c := range map[string]struct {
+		store       string
+		own         time.Time
+		saved, want record.LaterLog
+	}{
+		"both upload":                {"a", now.Add(-10 * time.Second), none, none},
+		"this node has stopped":      {"a", now.Add(-time.Minute), none, behind},
+		"the store is shared":        {"b", now.Add(-time.Minute), none, none},
+		"the agent has just started": {"a", time.Time{}, none, none},
+		"it was behind before that":  {"a", time.Time{}, behind, behind},
+		"this node has caught up":    {"a", now, behind, none},
+	} {
+		v := model.View{Started: now, Record: model.Record{Cluster: 9}, StoreUse: model.StoreUse{ID: c.store},
+			Peers: map[model.InstanceID]model.Fact[model.Peer]{"b": model.Observed(other, now)}}
+		if got := laterLog(c.saved, &v, c.own, 25*time.Second); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
-		v.Now = v.Now.Add(time.Hour)
+	}
+}
+
+func TestDropCovered(t *testing.T) {
+	now, theirs := time.Unix(1e9, 0), model.NamedBackup{Cluster: 9, Name: "theirs"}
+	other := model.Peer{StoreUse: model.StoreUse{ID: "b"}, NamedBackup: theirs, Backup: model.BackupAge{Cluster: 9, Taken: time.Minute}}
+	v := model.View{Peers: map[model.InstanceID]model.Fact[model.Peer]{"b": model.Observed(other, now)}}
+	for ownAge, want := range map[time.Duration]int{time.Second: 0, time.Hour: 1} {
+		all := record.OtherBackups{"b": theirs}
+		if dropCovered(all, &v, now.Add(-ownAge)); len(all) != want {
+			t.Errorf("this node's store is %s behind: got %v, want %d backups", ownAge, all, want)
+		}
 	}
 }

@@ -135,7 +135,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 		if name := n.cfg.Etcd.Unit; hasUnit && doctor.NeedrestartRestarts(os.DirFS("/"), name) {
 			f.Needrestart = doctor.Needrestart{Unit: name, Line: units.NeedrestartExclusion(name), File: units.NeedrestartFile}
 		}
-		f.MissingBackup, f.Store = MissingBackup(ctx, n.cfg), n.tryStore(ctx, p, rec.Cluster)
+		f.Store = n.tryStore(ctx, p, rec.Cluster)
 		f.Address, f.Zone = p.address, id.AZ
 		f.Hosts = n.checkPorts(ctx, all.Group, p.address, view)
 		// Ignore an error, because SyncTime does not work on some file systems.

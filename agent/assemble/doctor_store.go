@@ -15,7 +15,7 @@ const (
 	noCluster model.ClusterID = 1
 )
 
-// tryStore returns why this node cannot use the backup store, or nil. Only one agent makes the backups, so
+// tryStore returns why this node cannot use the backup store, or nil. Only one agent writes to a shared store, so
 // nothing else shows a fault of another node before that node must take over.
 func (n *node) tryStore(ctx context.Context, p parts, own model.ClusterID) error {
 	if n.cfg.Backup.URL == "" {

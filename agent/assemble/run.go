@@ -240,7 +240,7 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 	n.loop.Store(loop)
 	if mayHaveOwnStore(n.cfg) {
 		g.Go(func() error { n.noteOtherBackups(ctx); return nil })
-		g.Go(func() error { n.noteUploaders(ctx); return nil })
+		g.Go(func() error { n.noteLaterLog(ctx); return nil })
 	}
 	g.Go(func() error { n.linkRestored(ctx, rec.Cluster); return nil })
 	g.Go(func() error { n.endRestore(ctx); return nil })

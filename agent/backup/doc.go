@@ -15,6 +15,7 @@
 //	successors/<cluster id>                           after the loss of this cluster: the new
 //	                                                  cluster that continues with its data
 //	log/<cluster id>/<range>/...                      segments of etcd's log, see log_segment.go
+//	store-id                                          only on the disk of a node, see [Store.ID]
 //
 // A lifecycle rule of the bucket can delete old files in snapshots/, because a running cluster
 // uploads a new snapshot at least once a day. The rule must not delete files in the other

@@ -91,7 +91,7 @@ type Facts struct {
 	Settings, Lacks []string
 	// JoinObstacles describe why this node could not start a new member.
 	JoinObstacles []string
-	// MissingBackup describes a newer backup that only another node has, or is empty.
+	// Deprecated: MissingBackup has no effect, because each node with its own store makes its own backups.
 	MissingBackup string
 	// Store is why this node cannot use the backup store, or nil.
 	Store error
@@ -172,9 +172,6 @@ func (f Facts) addMemberFindings(add func(word string, failed bool, format strin
 	}
 	if f.Store != nil {
 		add(model.WarnBackupFailing, true, "this node cannot use the backup store: %v", f.Store)
-	}
-	if f.MissingBackup != "" {
-		add(WarnProductionChecklist, false, "%s, so a restore on this node can lose more writes; mount one shared file system at the directory of backup.url on all members", f.MissingBackup)
 	}
 	for _, text := range f.Lacks {
 		add(WarnProductionChecklist, false, "%s", text)

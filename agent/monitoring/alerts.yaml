@@ -89,7 +89,7 @@ groups:
     for: 5m
     labels: {severity: ticket}
     annotations:
-      summary: "the loss of all nodes would lose the writes of the last {{ $value | humanizeDuration }}"
+      summary: "a stored log is late, and the best store can lack the writes of the last {{ $value | humanizeDuration }}"
       runbook: "quorumd explain BackupLogOverdue"
   - alert: QuorumdWarning
     # BackupLate and LogLate have their own alerts. EtcdFailing ends with each start of etcd, so the second part

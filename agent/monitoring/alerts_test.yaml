@@ -134,7 +134,7 @@ tests:
   - {eval_time: 4m, alertname: BackupLogOverdue}
   - eval_time: 6m
     alertname: BackupLogOverdue
-    exp_alerts: [{exp_labels: {severity: ticket, job: quorumd}, exp_annotations: {summary: "the loss of all nodes would lose the writes of the last 7m 30s", runbook: "quorumd explain BackupLogOverdue"}}]
+    exp_alerts: [{exp_labels: {severity: ticket, job: quorumd}, exp_annotations: {summary: "a stored log is late, and the best store can lack the writes of the last 7m 30s", runbook: "quorumd explain BackupLogOverdue"}}]
   - {eval_time: 6m, alertname: QuorumdWarning}
   - {eval_time: 9m, alertname: BackupLogOverdue}
 

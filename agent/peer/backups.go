@@ -12,7 +12,7 @@ import (
 type Backups struct {
 	// Role is off, standby, working or stalled, see [model.BackupRole].
 	Role model.BackupRole `json:"role"`
-	// Newest is the newest backup that any agent has found in the store, and Found the one that this
+	// Newest is the newest backup that any agent has found in this node's store, and Found the one that this
 	// agent has found. Each is null if there is none.
 	Newest *BackupAge `json:"newest,omitempty"`
 	Found  *BackupAge `json:"found,omitempty"`
@@ -21,6 +21,10 @@ type Backups struct {
 	FoundTime time.Time `json:"found_time,omitzero"`
 	// NoRoom is the directory of the backups if the next one would take the disk space that etcd needs.
 	NoRoom string `json:"no_room,omitempty"`
+	// StoreID is the same for all agents that write to one directory on the disk of a node. Other stores have none.
+	StoreID string `json:"store_id,omitempty"`
+	// ClaimsTurn reports whether the agent takes a snapshot for a directory, or is about to.
+	ClaimsTurn bool `json:"claims_turn,omitempty"`
 	// Log is null without backup.log.every.
 	Log *BackupLog `json:"log,omitempty"`
 }
@@ -109,7 +113,8 @@ func fromBackups(v model.View, d model.Decision) *Backups {
 		return nil
 	}
 	return &Backups{Role: d.BackupRole, Newest: fromBackupAge(d.NewestBackup.AgeAt(v.Now)), Found: fromBackupAge(v.Backup.AgeAt(v.Now)),
-		FoundName: v.NamedBackup.Name, FoundTime: v.NamedBackup.Time, NoRoom: limitText(v.NoBackupRoom), Log: fromLog(v, d)}
+		FoundName: v.NamedBackup.Name, FoundTime: v.NamedBackup.Time, NoRoom: limitText(v.NoBackupRoom), Log: fromLog(v, d),
+		StoreID: v.StoreUse.ID, ClaimsTurn: v.StoreUse.ClaimsTurn}
 }
 
 func fromBackupAge(a model.BackupAge) *BackupAge {
@@ -134,6 +139,13 @@ func (s Status) noBackupRoom() string {
 		return ""
 	}
 	return limitText(s.Backups.NoRoom)
+}
+
+func (s Status) storeUse() model.StoreUse {
+	if s.Backups == nil {
+		return model.StoreUse{}
+	}
+	return model.StoreUse{ID: limitText(s.Backups.StoreID), ClaimsTurn: s.Backups.ClaimsTurn}
 }
 
 func (s Status) backupAge(f *BackupAge) model.BackupAge {

@@ -8,7 +8,7 @@
 //	was-adopted      the node's name, after it has given up an adopted member
 //	crashes.json     how often etcd has crashed of late
 //	served.json      the program and the settings with which etcd runs, and has last served
-//	uploaders.json   which nodes have uploaded the log, if each can have its own backups
+//	later-log.json   a node whose stored log ends later, while this node's own store is behind
 //	etcd-ports.json  the agent's ports that it does not open, because etcd needs them
 //	restore.json     how far this node has come in its last restore
 //	lock             held by the running agent, so that only one uses the directory

@@ -7,8 +7,8 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// uploadersFile says which nodes have uploaded the log. It is a file, because all agents are stopped during a
-// restore. Only messages for operators and exit codes depend on it.
+// uploadersFile says which nodes have uploaded the log. Only earlier releases use it. The names in this file stay
+// because they are exported.
 const (
 	uploadersFile    = "uploaders.json"
 	uploadersVersion = 1

@@ -205,8 +205,6 @@ type report struct {
 	Others []remoteNode `json:"others"`
 	// journals has the last lines of each failing unit, by the name of its warning.
 	journals map[string][]string
-	// missingBackup describes a newer backup that only another node has, or is empty.
-	missingBackup string
 	// Unless agent is agentDecides, the report has only Cluster.
 	agent agentState
 }
@@ -218,7 +216,6 @@ func (a *app) withLocalFacts(ctx context.Context, f statusFlags, r report) repor
 		return r
 	}
 	r.journals = map[string][]string{}
-	r.missingBackup = assemble.MissingBackup(ctx, a.quietConfig())
 	for _, w := range r.Self.Decision.Warnings {
 		r.journals[w.Name] = assemble.JournalOf(ctx, a.runningConfig(), w.Name)
 	}

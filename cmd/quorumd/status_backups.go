@@ -10,9 +10,8 @@ import (
 )
 
 // newestBackup prints the age of the newest backup, unless backups are off. On a node without a
-// cluster, the headline describes the backup instead. The parameter missing describes a backup that only
-// another node has, or is empty.
-func (u *ui) newestBackup(s peer.Status, missing string) {
+// cluster, the headline describes the backup instead.
+func (u *ui) newestBackup(s peer.Status) {
 	b := s.Backups
 	age := func(seconds float64) string {
 		return ageOf(time.Now().Add(-time.Duration((seconds + s.AgeSeconds) * float64(time.Second))))
@@ -32,9 +31,6 @@ func (u *ui) newestBackup(s peer.Status, missing string) {
 	}
 	if b != nil && b.Log != nil && b.Log.EndsWithNodes {
 		parts = append(parts, "the backups are on the nodes' own disks, and end with these machines")
-	}
-	if missing != "" {
-		parts = append(parts, clean(missing))
 	}
 	if len(parts) > 0 {
 		fmt.Fprintln(u.out, "newest backup: "+strings.Join(parts, "; "))

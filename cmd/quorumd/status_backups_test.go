@@ -22,13 +22,13 @@ func TestNewestBackupInStatus(t *testing.T) {
 			"newest backup: not known yet; with the log, at most the last 1m0s of writes would be lost; the backups are on the nodes' own disks, and end with these machines\n"},
 	} {
 		var out strings.Builder
-		(&ui{out: &out}).newestBackup(peer.Status{AgeSeconds: 2, Backups: c.backups, Members: &peer.Members{}}, "")
+		(&ui{out: &out}).newestBackup(peer.Status{AgeSeconds: 2, Backups: c.backups, Members: &peer.Members{}})
 		if out.String() != c.want {
 			t.Errorf("for %+v, status prints %q, want %q", c.backups, out.String(), c.want)
 		}
 	}
 	var out strings.Builder
-	if (&ui{out: &out}).newestBackup(peer.Status{Backups: &peer.Backups{Role: model.BackupsStandby}}, ""); out.Len() > 0 {
+	if (&ui{out: &out}).newestBackup(peer.Status{Backups: &peer.Backups{Role: model.BackupsStandby}}); out.Len() > 0 {
 		t.Errorf("on a node without a cluster, status prints %q, want nothing", out.String())
 	}
 }

@@ -25,7 +25,7 @@ func (u *ui) report(r report, verbose bool) error {
 	u.printSituation(r.Cluster, shortened)
 	u.printPending(r)
 	u.newestComparison(r.Self)
-	u.newestBackup(r.Self, r.missingBackup)
+	u.newestBackup(r.Self)
 	for _, o := range r.Others {
 		if o.Error != "" && r.Self.HasOwner() { // a member needs no agent there
 			fmt.Fprintf(u.out, "no agent responds on %s: %s\n", clean(o.Instance), clean(o.Error))

@@ -57,7 +57,7 @@ func (l *accessLab) search(text string, dirs ...string) (ways []way) {
 	return ways
 }
 
-// findInBackups reads the files of all nodes, because each keeps only those that it has made.
+// findInBackups reads the files of all nodes.
 func (l *accessLab) findInBackups(ctx context.Context, dir, text string) error {
 	for _, m := range l.all {
 		files, err := m.try(ctx, "find "+cloudconfig.LocalBackupDir+" -type f -path '*/"+dir+"/*'")
@@ -96,20 +96,14 @@ func (l *accessLab) writeSecret(ctx context.Context) (err error) {
 	return errors.Join(err, put("present"))
 }
 
-// storeSecret writes the secret, and waits until the log and a snapshot have it. It repeats the write, because the
-// log of a directory that is not shared begins again when another node takes over.
+// storeSecret writes the secret, and waits until the log and a snapshot have it.
 func (l *accessLab) storeSecret() {
 	ctx, cancel := context.WithTimeout(l.t.Context(), forOneChange)
 	defer cancel()
-	l.must(fleetcheck.Until(ctx, time.Second, "the secret in the log", func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, 25*time.Second) // two intervals of the log
-		defer cancel()
-		if err := l.writeSecret(ctx); err != nil {
-			return err
-		}
-		return fleetcheck.Until(ctx, 500*time.Millisecond, "an upload", func(ctx context.Context) error {
-			return errors.Join(l.findInBackups(ctx, inLog, l.secret("past")), l.findInBackups(ctx, inLog, l.secret("present")))
-		})
+	l.node.await("find " + cloudconfig.LocalBackupDir + "/" + inLog + " -name '*.zst' | grep .") // in a new cluster, the log has not begun yet
+	l.must(l.writeSecret(ctx))
+	l.must(fleetcheck.Until(ctx, 500*time.Millisecond, "the secret in the log", func(ctx context.Context) error {
+		return errors.Join(l.findInBackups(ctx, inLog, l.secret("past")), l.findInBackups(ctx, inLog, l.secret("present")))
 	}))
 	l.node.await("quorumd backup now")
 }

@@ -108,7 +108,7 @@ func followSettingsAdvice(m *plainMachine) {
 	}
 }
 
-// findNewerBackup checks that each command on the machine m names the other one, which has a newer backup.
+// findNewerBackup checks that the commands for a restore on the machine m name the other one, which has a newer backup.
 func findNewerBackup(m, other *plainMachine) {
 	backUp := func(on *plainMachine) string {
 		on.await("etcdctl put key value")
@@ -117,9 +117,8 @@ func findNewerBackup(m, other *plainMachine) {
 	}
 	older := backUp(m)
 	text := "'" + other.Name() + " has a newer backup than this node (" + backUp(other) + "'"
-	m.await("quorumd status | grep '^newest backup' | grep -F " + text)
-	m.run("quorumd doctor | grep -F " + text)
-	other.run("if quorumd status | grep 'newer backup'; then exit 1; fi")
+	m.await("quorumd backup list 2>&1 | grep -F " + text)
+	other.run("if quorumd backup list 2>&1 | grep 'newer backup'; then exit 1; fi")
 
 	// An operator stops the agents before a restore.
 	other.run("systemctl stop quorumd")
@@ -133,7 +132,7 @@ func findNewerBackup(m, other *plainMachine) {
 
 	m.await("quorumd status")
 	backUp(m)
-	m.run("if quorumd status | grep 'newer backup'; then exit 1; fi")
+	m.run("if quorumd backup list 2>&1 | grep 'newer backup'; then exit 1; fi")
 }
 
 // acceptWarning causes a warning, and accepts it.

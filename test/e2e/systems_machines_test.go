@@ -141,8 +141,7 @@ func (o *ownMachines) checkSettings() {
 	a := o.all[0]
 	a.await("quorumd verify")
 	for line := range strings.Lines(a.run("quorumd doctor")) {
-		// The manual leaves a shared place for the backups to the operator.
-		if strings.HasPrefix(line, "warn  ProductionChecklist") && !strings.Contains(line, "mount one shared file system") {
+		if strings.HasPrefix(line, "warn  ProductionChecklist") {
 			o.t.Errorf("the cluster lacks something for production: %s", line)
 		}
 	}

@@ -38,6 +38,9 @@ type Backups struct {
 	Marked func(name string, good agent.LastBackup)
 	// Replaced returns the clusters that a restore on this node could not link to a cluster. It can be nil.
 	Replaced func(model.ClusterID) ([]model.ClusterID, error)
+	// Claims returns the running agent. If it is nil, no snapshot waits for those of other nodes.
+	Claims func() Claims
+	turn   turn
 
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
 	recorded        atomic.Uint64             // the id of the cluster that RecordOwnCluster has recorded, or 0
@@ -77,7 +80,7 @@ func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (agent.Last
 	found := b.findings()
 	latest, err := b.Store.Latest(ctx, db.Cluster, found)
 	if err != nil {
-		s, err := b.uploadDespite(ctx, err)
+		s, err := b.uploadDespite(ctx, db.Size, err)
 		return countedBackup(s, backup.Snapshot{}), err
 	}
 	if latest.Good.Final {
@@ -104,7 +107,7 @@ func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (agent.Last
 	if latest.Good.Name == "" && len(latest.Marked) == 0 {
 		b.recorded.Store(0) // an emptied store also lacks the record of the cluster
 	}
-	s, err := b.Upload(ctx, func(int64, int64) {})
+	s, err := b.uploadInTurn(ctx, db.Size)
 	return countedBackup(s, latest.Good), err
 }
 
@@ -135,11 +138,11 @@ func (b *Backups) users(ctx context.Context) model.Users {
 // uploadDespite uploads a snapshot although the newest backup cannot be read, for example because
 // backup.kms_key has changed. It returns listErr if no such upload is due. It also returns an
 // error if the new backup cannot be found, because no node could restore it.
-func (b *Backups) uploadDespite(ctx context.Context, listErr error) (backup.Snapshot, error) {
+func (b *Backups) uploadDespite(ctx context.Context, size int64, listErr error) (backup.Snapshot, error) {
 	if !backuprules.IsDueUnread(b.uploadedDespite.Load(), time.Now(), b.Every) {
 		return backup.Snapshot{}, listErr
 	}
-	s, err := b.Upload(ctx, func(int64, int64) {})
+	s, err := b.uploadInTurn(ctx, size)
 	if err != nil {
 		return s, err
 	}

@@ -124,9 +124,9 @@ func TestLogUnread(t *testing.T) {
 	})
 
 	later := l.mistake(c, "/elsewhere/")
-	other := replay.Witness{Others: []replay.Node{{Name: "n2"}, {Name: "n3", Uploads: true, At: time.Now()}}}
+	other := replay.Witness{Others: []replay.Node{{Name: "n3", At: time.Now()}}}
 	end := fmt.Sprintf("revisions %d to %d of cluster", last+1, later)
-	l.wantDeletions(other, later, "[/first/*][/hidden/*][/last/*]", end, "run this command on n3")
+	l.wantDeletions(other, later, "[/first/*][/hidden/*][/last/*]", end, "the log on n3 ends later")
 	other.Cluster, other.Every = l.id, time.Second
 	if unread := got(other.End(l.ctx, l.store, l.id, other.Lag(), func(string) {})); len(unread) != 1 {
 		t.Errorf("while etcd is down: got the gaps %v, want the end that n3 can have", unread.Err())

@@ -32,7 +32,7 @@ func (u *logUpload) ensureBase(ctx context.Context, check *backup.LogCheck, end 
 	}
 	// A description that cannot be read must not prevent the uploads, so ignore that error.
 	u.recorded.Store(0) // the store can also lack the record of the cluster
-	b, err := u.Upload(ctx, func(int64, int64) {})
+	b, err := u.uploadInTurn(ctx, u.db.Size)
 	if err != nil {
 		return false, err
 	}

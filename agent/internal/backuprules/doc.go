@@ -1,6 +1,6 @@
 // Package backuprules decides when the agent uploads a snapshot, when the stored log begins a new range, and
 // what a range needs. It uses no I/O, clock or randomness. Package member reads etcd and the store, asks these
-// rules, and writes. The simulator asks the same rules, except those about single entries, marked or unreadable
+// rules, and writes. The simulator asks the same rules, except those about single entries, turns, marked or unreadable
 // backups, and the pauses between checks and between attempts to make room.
 //
 // Which node uploads is a decision of the policy, see the package maintain. The rules here run on that node.
@@ -16,6 +16,8 @@
 //
 // If the newest backup cannot be read, the agent uploads one snapshot in each interval ([IsDueUnread]). The
 // [Purpose] of a snapshot decides whether it may use etcd's reserve, and whether wrong data prevents it.
+//
+// Agents with different stores take their snapshots one after the other ([NextTurn], turn.go).
 //
 // # Ranges of the log (range.go)
 //

@@ -56,11 +56,13 @@ const writeFails = "the agent of {node} cannot {name}[; the attempts have failed
 // The backups are late or incomplete.
 var (
 	BackupLate = warning("BackupLate", Fails|Uploads, firstSteps, "the newest backup is {count} min old, and possibly lacks later writes", decide("To see why, run", backupNow)).
-			explained("For three times `backup.every`, no agent has made a backup, or confirmed that the data has not changed since the newest one. Every healthy voter's node has tried by then.", "Run `quorumd backup now` on any member, which shows the error or the speed of the upload. If an upload takes longer than `backup.every`, raise that interval.")
+			explained("For three times `backup.every`, no agent has made a backup, or confirmed that the data has not changed since the newest one. If each node has its own store, one late store is enough.", "Run `quorumd backup now` on the node that the warning names, or else on this one. It shows the error or the speed of the upload. If an upload takes longer than `backup.every`, raise that interval.")
+	BackupLateOn = BackupLate.or("the backups on {node} possibly lack the writes of the last {count} min", decide("To see why, run on {node}", backupNow))
 	NoBackupSeen = BackupLate.or("no agent has made or found a backup of this cluster for {count} min", BackupLate.Step)
 
 	LogLate = warning("LogLate", Fails|Uploads, firstSteps, logLate+"[; no agent reports an error]", none).
-		explained("For a minute plus three times `backup.log.every`, no agent has uploaded etcd's log, or confirmed that it has no new writes. The loss of all nodes would lose the writes since then, unless a snapshot has them.", "Run `quorumd status`, which shows the error of an agent, and for how long writes would be lost. If the data of the members differs, run `quorumd verify`. Until the cause is corrected, `quorumd backup now` saves the writes so far.")
+		explained("For a minute plus three times `backup.log.every`, no agent has uploaded etcd's log, or confirmed that it has no new writes. If each node has its own store, one late store is enough. The loss of all nodes would lose the writes since then, unless a snapshot has them.", "Run `quorumd status`, which shows the error of an agent, and for how long writes would be lost. If the data of the members differs, run `quorumd verify`. Until the cause is corrected, `quorumd backup now` saves the writes so far.")
+	LogLateOn   = LogLate.or("the stored log on {node} possibly lacks the writes of the last {count} min", decide("To see why, run on {node}", "quorumd doctor"))
 	LogLacks    = LogLate.or(logLate+"[; the store lacks {name}]", none)
 	UploadFails = LogLate.or(logLate+"[; {node} reports: {error}]", none)
 

@@ -125,7 +125,7 @@ func (r *reading) checkEnd() {
 	switch {
 	case end.Revision > r.at.Revision:
 		r.addGap(Gap{To: end, Open: !runs && !stored.Backup.Final, Why: absent})
-	case r.stopped != "" && !runs, w.Cluster == r.cluster && !runs && w.handedOver(r.at.Time.Add(-overlap)):
+	case r.stopped != "" && !runs, w.Cluster == r.cluster && !runs && w.isBehind(r.at.Time):
 		r.addGap(Gap{To: model.LogPoint{Time: end.Time}, Why: absent})
 	case !ended && time.Since(r.at.Time) > w.Lag():
 		r.addGap(Gap{Why: "the stored log ends there, and only a node that reaches etcd can tell whether the cluster has written more"})

@@ -3,8 +3,6 @@ package replay
 import (
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
@@ -21,19 +19,18 @@ type Witness struct {
 	Now model.LogPoint
 	// Every is the interval between two uploads of the log, or 0 if the agents upload none.
 	Every time.Duration
-	// Others are the other nodes, if each node can have its own store.
+	// OwnStore reports whether the store is on this node's disk, and the cluster has other nodes.
+	OwnStore bool
+	// Others are the nodes whose logs were seen to continue after the end of this node's log.
 	Others []Node
-	// Uploads reports whether this node was uploading the log when its agent last ran.
+	// Deprecated: Uploads has no effect, because each node with its own store uploads.
 	Uploads bool
 }
 
-// Node is another node, as this node's agent last saw it.
+// Node is another node, whose store had all writes up to the time At.
 type Node struct {
 	Name model.InstanceID
-	// Uploads reports whether it was uploading the log. At is then when it began. Otherwise At is the time of
-	// its last upload, or zero.
-	Uploads bool
-	At      time.Time
+	At   time.Time
 }
 
 // uploadTime is more than an upload of the log takes, also on a busy machine.
@@ -42,33 +39,20 @@ const uploadTime = 15 * time.Second
 // Lag returns by how much a healthy log can be behind its cluster.
 func (w Witness) Lag() time.Duration { return w.Every + uploadTime }
 
-// Elsewhere says which other nodes can have the log after a time, or returns "".
+// Elsewhere says where else the log after a time can be, or returns "". It names only a node whose log ends later
+// than this node's, so two nodes never name each other.
 func (w Witness) Elsewhere(after time.Time) string {
-	var last, earlier, all []string
-	for _, n := range w.Others {
-		switch all = append(all, string(n.Name)); {
-		case n.Uploads:
-			last = append(last, string(n.Name)+", which has uploaded the log last")
-		case n.At.After(after):
-			earlier = append(earlier, string(n.Name))
-		}
+	switch {
+	case w.isBehind(after):
+		return fmt.Sprintf("the log on %s ends later, so run this command there", w.Others[0].Name)
+	case w.OwnStore:
+		return "the store is on this node's disk, so a node that was a member at that time can have more"
 	}
-	if seen := append(last, earlier...); len(seen) > 0 {
-		all = seen
-	}
-	if len(all) == 0 {
-		return ""
-	}
-	return "unless all nodes share the directory of backup.url, run this command on " + strings.Join(all, ", or else on ")
+	return ""
 }
 
-// handedOver reports whether another node began to upload after a time, and this node has not continued since.
-func (w Witness) handedOver(after time.Time) bool {
-	return !w.Uploads && slices.ContainsFunc(w.Others, func(n Node) bool { return n.At.After(after) })
-}
-
-// overlap is for how long two nodes can upload at once during a takeover.
-const overlap = time.Minute
+// isBehind reports whether the log of another node is known to continue after a time.
+func (w Witness) isBehind(end time.Time) bool { return len(w.Others) > 0 && w.Others[0].At.After(end) }
 
 // End compares the end of a cluster's data in a store with the witness, and returns the writes that the store
 // is known or likely to lack. Those of the last period lag do not count. If the next upload can bring the
@@ -84,11 +68,11 @@ func (w Witness) End(ctx context.Context, store *backup.Store, cluster model.Clu
 		switch {
 		case err != nil:
 			return nil, err
-		case w.Now.Revision == 0 && w.handedOver(end.Time.Add(-overlap)):
+		case w.Now.Revision == 0 && w.isBehind(end.Time):
 			return Unread{gap}, nil
 		case end.Revision >= w.Now.Revision, lag > 0 && w.Now.Time.Sub(end.Time) <= lag:
 			return nil, nil
-		case w.handedOver(end.Time), time.Since(w.Now.Time) > w.Lag():
+		case time.Since(w.Now.Time) > w.Lag():
 			return Unread{gap}, nil
 		case !waiting:
 			report("waiting for the next upload of the log")

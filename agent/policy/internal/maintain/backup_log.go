@@ -28,7 +28,8 @@ func LogRole(p *know.Pass) model.BackupRole {
 const logGrace = 10 * time.Second
 
 // uploadsLog reports whether this node uploads the log. The order of the nodes is that of the snapshots.
-// Two uploads at once do no harm, so a node also begins as soon as the log is late.
+// Two uploads at once do no harm, so a node also begins as soon as the log is late. It continues until the next
+// uploader has succeeded, because that one can lack an entry.
 func uploadsLog(p *know.Pass) bool {
 	before, isCandidate := candidatesBefore(p)
 	differs := func(id model.MemberID) bool { return p.State.Verify.Findings.Of(id).State.Differs() }
@@ -45,6 +46,14 @@ func uploadsLog(p *know.Pass) bool {
 		return true
 	}
 	wait := 2*p.Config.LogEvery + logGrace
+	hasTakenOver := func(m model.Member) bool {
+		report := p.View.Peers[p.List.Instance(m)].Value.Log
+		isCurrent := report.Uploaded.Cluster == p.List.Cluster && report.Uploaded.Current < wait
+		return able(m) && report.Role == model.BackupsWorking && isCurrent
+	}
+	if uploads := !p.State.Log.MakingSince.IsZero(); uploads && p.View.Log.Cluster == p.List.Cluster && !slices.ContainsFunc(before, hasTakenOver) {
+		return true
+	}
 	if p.State.Log.Newest.Current.IsZero() { // the log possibly waits for its first snapshot
 		wait += uploadTime(p)
 	}

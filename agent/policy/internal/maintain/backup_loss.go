@@ -12,7 +12,7 @@ import (
 func SavedUntil(p *know.Pass) time.Time {
 	saved := model.LastOf(p.State.Log.Newest.Current, p.State.Backups.Newest.Current)
 	for _, l := range p.LostFiles() {
-		if l.Newest && !saved.After(l.At) {
+		if l.Newest && p.View.SharesStore(l.By) && !saved.After(l.At) {
 			return time.Time{}
 		}
 	}

@@ -4,12 +4,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 )
 
-// trackBackups records the newest backup that this agent or another one has found in the store. An
+// trackBackups records the newest backup that this agent or another one has found in this node's store. An
 // agent reports only what it has read itself, so an error in an age cannot grow from node to node.
 func trackBackups(p *know.Pass) {
 	track(p, &p.State.Backups, p.View.Backup, func(o model.Peer) model.BackupAge { return o.Backup })
@@ -31,8 +32,13 @@ func track(p *know.Pass, t *model.BackupTracking, own model.KnownBackup, reporte
 		}
 	}
 	add(own)
-	for _, f := range p.View.Peers {
-		add(reported(f.Value).ReadAt(f.At))
+	for id, f := range p.View.Peers {
+		if p.View.SharesStore(id) {
+			add(reported(f.Value).ReadAt(f.At))
+		}
+	}
+	if me, listed := p.List.Find(p.Own); p.HasList && (!listed || me.Learner) && p.View.HasOwnStore() {
+		t.SeenSince = p.Now // no upload is due before the member votes
 	}
 }
 
@@ -47,7 +53,7 @@ func BackupRole(p *know.Pass) model.BackupRole {
 	}
 	last, every := p.View.Outcomes[model.Backup{}.Key()], p.Config.BackupEvery
 	due := model.LastOf(t.MakingSince, last.Succeeded).Add(every)
-	if last.Failures >= know.LastingFailures && last.Ended.After(t.MakingSince) || p.Reached(due.Add(max(every/2, time.Minute)+uploadTime(p))) {
+	if last.Failures >= know.LastingFailures && last.Ended.After(t.MakingSince) || p.Reached(due.Add(max(every/2, time.Minute)+uploadTime(p)+p.TurnWait())) {
 		return model.BackupsStalled
 	}
 	return model.BackupsWorking
@@ -82,7 +88,7 @@ func Evidence(p *know.Pass, role model.BackupRole) model.Evidence {
 }
 
 // makesBackups reports whether this node uploads the cluster's snapshots. Usually only the first
-// candidate does that. A node also does if no agent before it can, or if the backups are late for
+// candidate of each store does that. A node also does if no agent before it can, or if the backups are late for
 // another reason. If two nodes make backups, the second one usually finds that none is due.
 func makesBackups(p *know.Pass) bool {
 	earlier, isCandidate := candidatesBefore(p)
@@ -105,7 +111,7 @@ func makesBackups(p *know.Pass) bool {
 	return p.Reached(p.State.Backups.Unconfirmed().Add(wait))
 }
 
-// candidatesBefore returns the candidates that come before this node's member, if that is one.
+// candidatesBefore returns the candidates with this node's store that come before its member, if that is one.
 func candidatesBefore(p *know.Pass) (before []model.Member, isCandidate bool) {
 	knowsOwnMember := p.Own != 0 && p.MemberUnclear.IsEmpty()
 	if !p.HasList || !knowsOwnMember || verify.InDoubt(p) {
@@ -113,7 +119,8 @@ func candidatesBefore(p *know.Pass) (before []model.Member, isCandidate bool) {
 	}
 	all := backupCandidates(p)
 	own := slices.IndexFunc(all, func(m model.Member) bool { return m.ID == p.Own })
-	return all[:max(own, 0)], own >= 0
+	hasOtherStore := func(m model.Member) bool { return !p.View.SharesStore(p.List.Instance(m)) }
+	return slices.DeleteFunc(all[:max(own, 0)], hasOtherStore), own >= 0
 }
 
 // backupCandidates returns the healthy voters whose data is not wrong, sorted by id. The leader is last,
@@ -132,15 +139,7 @@ func backupCandidates(p *know.Pass) []model.Member {
 	return append(followers, leader...)
 }
 
-// slowUpload is the speed at which an upload still counts as working, in bytes per second, unless
-// the configuration limits it to less.
-const slowUpload = 10e6
-
 // uploadTime returns how long the upload of a snapshot may take.
 func uploadTime(p *know.Pass) time.Duration {
-	speed := int64(slowUpload)
-	if limit := p.Config.BackupRate / 2; limit > 0 {
-		speed = min(speed, limit)
-	}
-	return time.Duration(p.View.Health[p.Own].Value.DBSize/speed) * time.Second
+	return backuprules.UploadTime(p.View.Health[p.Own].Value.DBSize, p.Config.BackupRate)
 }

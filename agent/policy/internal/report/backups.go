@@ -19,7 +19,13 @@ const backupLateAfter = 3
 // is expected.
 func backupWarning(p *know.Pass, w *warn.List) {
 	t, every := p.State.Backups, p.Config.BackupEvery
-	if every == 0 || !isMemberWithQuorum(p) || p.Now.Sub(t.Unconfirmed()) <= backupLateAfter*every {
+	if every == 0 || !isMemberWithQuorum(p) {
+		return
+	}
+	if limit := backupLateAfter*every + p.TurnWait(); !expectsUploads(p) || p.Now.Sub(t.Unconfirmed()) <= limit {
+		if id, age := storeBehind(p, snapshotsOf); age > limit {
+			w.Add(problem.BackupLateOn, say.Node(id), minutes(age))
+		}
 		return
 	}
 	if t.Newest.Taken.IsZero() {
@@ -39,11 +45,21 @@ const logLateAfter = time.Minute
 // logWarning is like backupWarning, for the log.
 func logWarning(p *know.Pass, w *warn.List) {
 	late := p.Now.Sub(p.State.Log.Unconfirmed())
-	if p.Config.LogEvery == 0 || !isMemberWithQuorum(p) || late <= backupLateAfter*p.Config.LogEvery+logLateAfter {
+	if p.Config.LogEvery == 0 || !isMemberWithQuorum(p) {
+		return
+	}
+	limit, forBase := backupLateAfter*p.Config.LogEvery+logLateAfter, time.Duration(0)
+	if p.State.Log.Newest.Current.IsZero() {
+		forBase = p.TurnWait()
+	}
+	if !expectsUploads(p) || late <= limit+forBase {
+		if id, age := storeBehind(p, logOf); age > limit {
+			w.Add(problem.LogLateOn, say.Node(id), minutes(age))
+		}
 		return
 	}
 	why, values := problem.LogLate, []say.Text{}
-	if l, found := recentlyLost(p); found && l.Newest {
+	if l, found := recentlyLost(p); found && l.Newest && p.View.SharesStore(l.By) {
 		why, values = problem.LogLacks, []say.Text{say.Name(l.What)}
 	}
 	uploads := !p.State.Log.MakingSince.IsZero()
@@ -53,7 +69,7 @@ func logWarning(p *know.Pass, w *warn.List) {
 		if last := p.View.Outcomes[model.LogKey]; m.ID == p.Own && uploads && last.Failures > 0 {
 			err = last.LastErr
 		}
-		if err != "" {
+		if err != "" && p.View.SharesStore(id) {
 			why, values = problem.UploadFails, []say.Text{say.Node(id), say.Error(err)}
 		}
 	}
@@ -78,7 +94,7 @@ func lostFilesWarning(p *know.Pass, w *warn.List) {
 		return
 	}
 	lost := problem.BackupsLost
-	if l.Newest && !p.State.Log.Newest.Current.After(l.At) {
+	if l.Newest && p.View.SharesStore(l.By) && !p.State.Log.Newest.Current.After(l.At) {
 		lost = problem.NewestLost
 	}
 	w.Add(lost, minutes(p.Now.Sub(l.At)), say.Node(l.By), say.Name(l.What))

@@ -17,7 +17,7 @@ import (
 func RecordWrites(p *know.Pass, tasks []model.Task) (own []model.WriteReport) {
 	last := &p.State.Writes
 	for _, other := range otherAttempts(p) {
-		if other.write != model.MemberTagWrite {
+		if !other.isSeparate(p) {
 			last[other.write] = last[other.write].Newer(other.WriteAttempt)
 		}
 	}
@@ -71,6 +71,13 @@ type otherAttempt struct {
 	model.WriteAttempt
 }
 
+// isSeparate reports whether the attempt has another target than this node's, so that the success of one says nothing
+// about the other.
+func (a otherAttempt) isSeparate(p *know.Pass) bool {
+	toStore := a.write == model.BackupWrite || a.write == model.PruneWrite
+	return a.write == model.MemberTagWrite || toStore && !p.View.SharesStore(a.By)
+}
+
 // otherAttempts returns the attempts that the other agents of this cluster have reported, sorted by
 // instance.
 func otherAttempts(p *know.Pass) (all []otherAttempt) {
@@ -98,7 +105,7 @@ func WriteWarnings(p *know.Pass, w *warn.List) {
 		check(model.Write(write), a)
 	}
 	for _, other := range otherAttempts(p) {
-		if other.write == model.MemberTagWrite {
+		if other.isSeparate(p) {
 			check(other.write, other.WriteAttempt)
 		}
 	}
