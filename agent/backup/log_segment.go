@@ -50,7 +50,8 @@ type segmentHeader struct {
 	// Member and Etcd name the source of the entries and of the marks.
 	Member model.MemberID `json:"member"`
 	Etcd   string         `json:"etcd"`
-	// Late reports whether the entries up to the first mark are [logentry.Entry.Late].
+	// Late reports whether the entries up to the first mark are [logentry.Entry.Late]. No other entry is, so a
+	// new segment begins wherever that would be wrong.
 	Late bool `json:"late,omitempty"`
 }
 
@@ -93,6 +94,9 @@ const (
 	maxStoredSegment = 4 << 20
 )
 
+// maxSealed limits the segments of one upload, because they share its timeout.
+const maxSealed = 8
+
 // LogWriter adds segments to a range. It holds only compressed data.
 type LogWriter struct {
 	store   *Store
@@ -105,6 +109,14 @@ type LogWriter struct {
 	first   uint64
 	last    logentry.Entry
 	scratch []byte
+	// sealed has the segments before the open one that wait for Flush. sealedSize is their compressed size.
+	sealed     []sealedSegment
+	sealedSize int
+}
+
+type sealedSegment struct {
+	path string
+	data *bytes.Buffer
 }
 
 // AppendLog returns a writer for the entries of a member that follow the end of a range.
@@ -114,8 +126,13 @@ func (s *Store) AppendLog(r LogRange, member model.MemberID, etcd string) (*LogW
 		header: segmentHeader{segmentVersion, r.Cluster, r.Name, r.End.Sum, member, etcd, false}}, err
 }
 
-// Add adds the next entry to the open segment, and reports whether the segment is full.
+// Add adds the next entry, and reports whether the writer is full.
 func (w *LogWriter) Add(e logentry.Entry) (full bool, err error) {
+	if readsAsLate := w.last.Late && w.last.Revision == 0; e.Late != readsAsLate {
+		if err := w.seal(); err != nil {
+			return false, err
+		}
+	}
 	b := w.scratch[:0]
 	if w.out == nil {
 		w.header.Late = e.Late
@@ -131,7 +148,7 @@ func (w *LogWriter) Add(e logentry.Entry) (full bool, err error) {
 	w.scratch, w.last, w.size = b, e, w.size+len(b)
 	w.sum.Write(b)
 	_, err = w.encoder.Write(b)
-	return w.size >= maxSegment || w.out.Len() >= maxStoredSegment, err
+	return w.size >= maxSegment || w.sealedSize+w.out.Len() >= maxStoredSegment || len(w.sealed) >= maxSealed, err
 }
 
 // Last returns the last entry that Add has got.
@@ -139,20 +156,32 @@ func (w *LogWriter) Last() model.LogPoint {
 	return model.LogPoint{Term: w.last.Term, Index: w.last.Index, Revision: w.last.Revision, Time: w.last.Read}
 }
 
-// Flush uploads the open segment, if there is one. After an error, the writer is useless.
-func (w *LogWriter) Flush(ctx context.Context) error {
+// seal ends the open segment, if there is one.
+func (w *LogWriter) seal() error {
 	if w.out == nil {
 		return nil
 	}
 	g, out := Segment{First: w.first, Last: w.Last(), Sum: w.last.Sum()}, w.out
 	w.out, w.header.Previous = nil, g.Sum
 	_, err := w.encoder.Write(w.sum.Sum(nil))
-	if err = errors.Join(err, w.encoder.Close()); err == nil {
-		err = w.store.writeData(ctx, g.pathIn(w.dir), out, model.ExtraFile)
+	if err = errors.Join(err, w.encoder.Close()); err != nil {
+		return fmt.Errorf("compress the log: %w", err)
 	}
-	if err != nil {
-		return fmt.Errorf("upload the log: %w", err)
+	w.sealed, w.sealedSize = append(w.sealed, sealedSegment{g.pathIn(w.dir), out}), w.sealedSize+out.Len()
+	return nil
+}
+
+// Flush uploads the entries that Add has got since the last call. After an error, the writer is useless.
+func (w *LogWriter) Flush(ctx context.Context) error {
+	if err := w.seal(); err != nil {
+		return err
 	}
+	for _, g := range w.sealed {
+		if err := w.store.writeData(ctx, g.path, g.data, model.ExtraFile); err != nil {
+			return fmt.Errorf("upload the log: %w", err)
+		}
+	}
+	w.sealed, w.sealedSize = nil, 0
 	return nil
 }
 

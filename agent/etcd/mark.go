@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"fmt"
 	"regexp"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 var markPattern = regexp.MustCompile(`^/quorumd/[^/]+/mark/[A-Z2-7]{26,}$`)
@@ -28,4 +30,13 @@ func (c *Client) Mark(ctx context.Context, clientURL string) (key string, revisi
 		return "", 0, fmt.Errorf("add a checkpoint to etcd's log: %w", err)
 	}
 	return key, revision, nil
+}
+
+// CatchUp returns when the member at a client URL has applied each entry that was committed before the call. It
+// needs a quorum, and adds no entry to the log.
+func (c *Client) CatchUp(ctx context.Context, clientURL string) error {
+	return c.callMember(ctx, clientURL, c.timing.call, func(ctx context.Context, e *endpoint) error {
+		_, err := e.cl.Get(ctx, c.keys().slots(), clientv3.WithCountOnly())
+		return err
+	})
 }

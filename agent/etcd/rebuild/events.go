@@ -39,6 +39,7 @@ type selector struct {
 type mark struct {
 	revision int64
 	time     time.Time
+	index    uint64
 	unmarked *mvccpb.KeyValue
 }
 
@@ -78,11 +79,11 @@ func (s *selector) add(c *Change, e *mvccpb.Event) error {
 	if !s.wants(e.Kv.Key) {
 		return nil
 	}
-	deleted, ofRun := e.Type == mvccpb.DELETE, s.Run != "" && c.Run == s.Run
+	deleted, toUndo := e.Type == mvccpb.DELETE, s.Run != "" && c.Run == s.Run || s.WritesAt.Has(c.Revision)
 	if !deleted {
-		s.trackMark(e.Kv, c.Time)
+		s.trackMark(e.Kv, c)
 	}
-	if !deleted && !s.Writes && !ofRun {
+	if !deleted && !s.Writes && !toUndo {
 		return nil
 	}
 	event := keychange.Event{Key: e.Kv.Key}
@@ -95,7 +96,7 @@ func (s *selector) add(c *Change, e *mvccpb.Event) error {
 			return fmt.Errorf("the replay lacks the value that revision %d has changed", c.Revision)
 		}
 		keepLost := deleted && s.KeepDeleted.Has(c.Revision)
-		event.Before = s.version(before, s.KeepAll || ofRun || keepLost)
+		event.Before = s.version(before, s.KeepAll || toUndo || keepLost)
 		if deleted {
 			event.Mark = s.takeMark(before, keepLost)
 			c.Keys++
@@ -106,7 +107,7 @@ func (s *selector) add(c *Change, e *mvccpb.Event) error {
 }
 
 // trackMark remembers the last version of an object without Kubernetes' mark.
-func (s *selector) trackMark(kv *mvccpb.KeyValue, now time.Time) {
+func (s *selector) trackMark(kv *mvccpb.KeyValue, c *Change) {
 	if !kubemeta.IsMarked(kv.Value) {
 		delete(s.marks, string(kv.Key))
 		return
@@ -114,7 +115,7 @@ func (s *selector) trackMark(kv *mvccpb.KeyValue, now time.Time) {
 	if _, known := s.marks[string(kv.Key)]; !known {
 		m := s.findMark(kv)
 		if m.revision == kv.ModRevision {
-			m.time = now
+			m.time, m.index = c.Time, c.Index
 		}
 		s.marks[string(kv.Key)] = m
 	}
@@ -147,7 +148,7 @@ func (s *selector) takeMark(last *mvccpb.KeyValue, keep bool) *keychange.Mark {
 	if !known {
 		m = s.findMark(last)
 	}
-	found := &keychange.Mark{Revision: m.revision, Time: m.time}
+	found := &keychange.Mark{Revision: m.revision, Time: m.time, Index: m.index}
 	if m.unmarked != nil {
 		found.Unmarked = s.version(m.unmarked, keep)
 	}

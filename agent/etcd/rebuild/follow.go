@@ -23,9 +23,6 @@ import (
 // ErrGap means that a member's log lacks the next entry. Another member can still have it.
 var ErrGap = errors.New("the log of the node's member lacks the next entry")
 
-// lateAfter is well above the usual time between two calls of [Follower.Poll].
-const lateAfter = 5 * time.Second
-
 // Follower reads the committed entries of a running member. It takes no lock, and keeps no file open,
 // so it never delays etcd.
 type Follower struct {
@@ -35,12 +32,9 @@ type Follower struct {
 	next      uint64 // the first index that Poll has not passed on
 	// waiting has the entries from next on. A new leader can still replace them.
 	waiting []logentry.Entry
-	// unwritten is a time at which the entries that Poll has not read did not exist yet.
-	unwritten time.Time
 
 	markKey      []byte
 	markRevision int64
-	marked       time.Time // when Expect was called
 }
 
 // Follow returns a Follower that begins with the entry next.
@@ -64,7 +58,7 @@ func Follow(dirs datadir.Dirs, next uint64) (*Follower, error) {
 // revision. The response proves that the request and all earlier entries are committed. The files
 // alone would show that too late, because etcd does not flush a record that only raises the commit index.
 func (f *Follower) Expect(key string, revision int64) {
-	f.markKey, f.markRevision, f.marked = []byte(key), revision, time.Now()
+	f.markKey, f.markRevision = []byte(key), revision
 }
 
 // Expects reports whether Poll has not found the announced mark yet.
@@ -91,7 +85,6 @@ func (f *Follower) Poll(visit func(logentry.Entry) error) error {
 		case errors.Is(err, fs.ErrNotExist), err == nil && at < 0:
 			return fmt.Errorf("%w: etcd has purged %s", ErrGap, f.path)
 		case err != nil || at == len(all)-1:
-			f.unwritten = time.Now()
 			return err
 		case torn != nil:
 			return fmt.Errorf("%w: %w", ErrGap, torn)
@@ -178,14 +171,12 @@ func (f *Follower) addEntry(raw *raftpb.Entry) (committed uint64, err error) {
 		return 0, fmt.Errorf("%w: entry %d follows entry %d", ErrGap, e.Index, f.End())
 	}
 	e.Read = time.Now().UTC().Truncate(time.Millisecond).Add(time.Millisecond)
-	e.Late = time.Since(f.unwritten) > lateAfter
+	e.Late = true // the files do not show when an entry was written
 	if e.Data, err = withoutSecrets(e); err != nil {
 		return 0, err
 	}
 	if f.Expects() && bytes.Equal(markKey(e), f.markKey) {
 		e.Revision, f.markKey, committed = f.markRevision, nil, e.Index
-		// The next entry begins a segment. If it counted as late, so would a write that follows it much later.
-		f.unwritten = f.marked
 	}
 	f.waiting = append(f.waiting[:e.Index-f.next], e)
 	return committed, nil

@@ -5,14 +5,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/internal/logentry"
@@ -68,42 +65,5 @@ func TestFollowAcrossFiles(t *testing.T) {
 	}
 	if _, err := Follow(dirs, read); !errors.Is(err, ErrGap) {
 		t.Errorf("follow a purged entry: got %v, want ErrGap", err)
-	}
-}
-
-// TestFollowLateEndsAtMark has a request between an uploader's first mark and its first read.
-func TestFollowLateEndsAtMark(t *testing.T) {
-	const mark = "/quorumd/test/mark/AAAAAAAAAAAAAAAAAAAAAAAAAA"
-	dirs := datadir.Dirs{Data: t.TempDir(), WAL: filepath.Join(t.TempDir(), "wal")}
-	w, err := wal.Create(zap.NewNop(), dirs.WAL, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer w.Close()
-	for i, r := range []*pb.InternalRaftRequest{
-		{Put: &pb.PutRequest{Key: []byte("/missed")}},
-		{DeleteRange: &pb.DeleteRangeRequest{Key: []byte(mark)}},
-		{AuthUserList: &pb.AuthUserListRequest{}},
-	} {
-		data, err := proto.Marshal(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		e := &raftpb.Entry{Index: new(uint64(i + 1)), Term: new(uint64(1)), Data: data}
-		if err := w.Save(&raftpb.HardState{Term: e.Term, Commit: e.Index}, []*raftpb.Entry{e}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	f, err := Follow(dirs, 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	f.Expect(mark, 2)
-	var late []bool
-	if err := f.Poll(func(e logentry.Entry) error { late = append(late, e.Late); return nil }); err != nil || f.Expects() {
-		t.Fatalf("got the error %v, and the mark is missing: %t", err, f.Expects())
-	}
-	if want := []bool{true, true, false}; !slices.Equal(late, want) {
-		t.Errorf("got %v for whether the entries are late, want %v", late, want)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"sync/atomic"
 	"time"
 
@@ -101,7 +100,7 @@ func (l *LogUploader) attempt(ctx context.Context, lost lostError, current func(
 	if cause != backuprules.NoRange {
 		l.Log.Warn("beginning a new range of the log", "cause", cmp.Or(err, errors.New(string(cause))))
 	}
-	l.times.forgetBefore(math.MaxUint64) // the notes can be from another history
+	l.times.forget() // the notes can be from another history
 	return upload(r.Next(db.Cluster, time.Now()))
 }
 
@@ -148,6 +147,8 @@ type logUpload struct {
 	// applied is the member's index in the last interval, and revision is that of the last mark.
 	applied  uint64
 	revision int64
+	// markSent is when the last mark was sent.
+	markSent time.Time
 
 	// uploaded is the last entry that the store must have, and restorable is the result of the last check for it.
 	uploaded   atomic.Pointer[model.LogPoint]
@@ -252,6 +253,7 @@ func (u *logUpload) mark(ctx context.Context) error {
 	if err := u.checkData(); err != nil {
 		return err
 	}
+	sent := time.Now()
 	key, revision, err := u.Client.Mark(ctx, u.url)
 	if err != nil {
 		if failure := u.poll(ctx); failure != nil || !u.tail.Unmarked {
@@ -268,6 +270,7 @@ func (u *logUpload) mark(ctx context.Context) error {
 	}
 	u.revision = revision
 	u.follower.Expect(key, revision)
+	u.markSent = sent
 	for until := time.Now().Add(markWait); ; {
 		late := time.Now().After(until)
 		if err := u.poll(ctx); err != nil || !u.follower.Expects() {
@@ -283,7 +286,13 @@ func (u *logUpload) mark(ctx context.Context) error {
 }
 
 func (u *logUpload) poll(ctx context.Context) (err error) {
-	defer func() { u.times.note(u.db.Cluster, u.writer.Last().Index, u.writer.Last().Time, err == nil) }()
+	caughtUp := u.times.lastCaughtUp()
+	defer func() {
+		u.times.note(u.db.Cluster, u.writer.Last().Index, u.writer.Last().Time)
+		if err == nil {
+			u.times.noteEnd(u.db.Cluster, u.follower.End(), caughtUp)
+		}
+	}()
 	return u.follower.Poll(func(e logentry.Entry) error {
 		if u.stored.First != 0 {
 			if e.Sum() != u.stored.Sum {
@@ -291,6 +300,10 @@ func (u *logUpload) poll(ctx context.Context) (err error) {
 			}
 			u.stored = backup.Segment{}
 			return nil
+		}
+		if e.Revision != 0 {
+			u.times.noteCaughtUp(u.markSent)
+			u.times.noteEnd(u.db.Cluster, e.Index, u.markSent)
 		}
 		full, err := u.writer.Add(u.times.date(u.db.Cluster, e))
 		if err != nil {
@@ -315,7 +328,7 @@ func (u *logUpload) flush(ctx context.Context) error {
 	if last.Index == 0 {
 		return nil
 	}
-	u.times.note(u.db.Cluster, last.Index, last.Time, false) // the next attempt reads these entries again if the upload fails
+	u.times.note(u.db.Cluster, last.Index, last.Time) // the next attempt reads these entries again if the upload fails
 	if err := u.writer.Flush(ctx); err != nil {
 		return err
 	}

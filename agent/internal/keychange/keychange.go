@@ -22,6 +22,8 @@ type Selection struct {
 	// KeepDeleted keeps the values that the deletions in these revisions have removed. KeepAll keeps each value.
 	KeepDeleted Revisions `json:",omitempty"`
 	KeepAll     bool
+	// WritesAt also selects the writes in these revisions, and keeps the values before them.
+	WritesAt Revisions `json:",omitempty"`
 	// Values is the path of the file to which the replay adds the kept values, so that they need no memory.
 	Values string
 }
@@ -40,6 +42,9 @@ type Mark struct {
 	// Revision is 0, and Unmarked is nil, if the replay has begun after that write, and after its compaction.
 	Revision int64
 	Time     time.Time
+	// Index is the entry that Time is from, or 0 if it is from the object. Estimated reports whether that entry was read late.
+	Index     uint64 `json:",omitempty"`
+	Estimated bool   `json:",omitempty"`
 	// Unmarked is the last version before it.
 	Unmarked *Version `json:",omitempty"`
 }

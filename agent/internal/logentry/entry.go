@@ -21,7 +21,7 @@ type Entry struct {
 	Type uint64
 	// Read is when an agent has read the entry, by its clock. The request was sent before that time.
 	Read time.Time
-	// Late reports whether no agent was reading when the entry was written, so that Read can be much later.
+	// Late reports whether the entry can have been committed long before Read, which is then only an estimate.
 	// It is stored in the header of a segment, and not with the entry.
 	Late bool
 	// Revision is etcd's revision at this entry if the entry is a mark. Otherwise it is 0.

@@ -88,7 +88,7 @@ func (r *reading) readFrom(ctx context.Context, s Span, b backup.Snapshot) error
 	p.passed = late.add
 	done, err := p.forward(ctx, s.log, b, rebuild.Forward{Watch: true, Select: &r.selected, Changed: func(c rebuild.Change) {
 		if c.Revision > known {
-			r.visit(Change{c, r.cluster, late.notBefore(c.Index)})
+			r.visit(late.dated(c, r.cluster))
 		}
 	}}, nil)
 	if err != nil {
