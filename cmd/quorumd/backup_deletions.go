@@ -34,6 +34,7 @@ definition or an owner. Below the list, the command prints the 'quorumd backup u
 each of the largest groups. It names exactly the deletions of that group.
 
 TIME and REVISION are those of the first deletion. A ~ marks a time that is only an estimate.
+Such a time groups no deletions. The command sums these up below the list, so that you can choose.
 KEY is the key or the prefix in the request, or has patterns for the keys of several requests.
 USER is the login, or else the name in the client's certificate. etcd's HTTP gateway can forward
 requests with the name of etcd's own certificate, so such a name is followed by "or gateway".
@@ -78,14 +79,16 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
 				found = append(found, deletionRow{m, undeleteCommand(m, a.configPath, from, seen.Cluster), slices.Contains(shared, m.User)})
 			}
 		}
+		late := lateDeletions(all, least)
 		switch {
 		case output.value == "json":
 			err = a.ui.json(found)
 		case len(found) > 0:
 			err = a.ui.deletions(found)
-		case len(unread) == 0:
+		case len(unread) == 0 && (len(late) == 0 || int64(late[0].Keys) < least):
 			a.ui.say("In the last %s, no group of deletions has removed %s or more. To see more, use --since or --min-keys.", since, countKeys(int(least)))
 		}
+		a.ui.sayLateDeletions(late, logPlace{a.configPath, from, seen.Cluster})
 		if n := hiddenNear(found, all, least); n > 0 {
 			a.ui.say("\nAt about the same time, smaller groups have removed %s. They can be part of the same mistake. To list them, add --min-keys 1.", countKeys(int(n)))
 		}

@@ -8,6 +8,8 @@
 //   - with many of them, those in neighboring directories, such as /shop/a/ with /shop/ or /shop/b/
 //   - all others below one top directory
 //
+// An estimated time cannot show a pause, so such a deletion takes no part in the guess (ungrouped.go).
+//
 // A wrong guess adds a key to a group, or omits one. It cannot choose a value, because each key gets the one that
 // its own deletion has removed.
 package mistakes
@@ -46,12 +48,17 @@ type Mistake struct {
 	Deleted keychange.Revisions `json:"deleted"`
 	// Ended is the time of the last deletion.
 	Ended time.Time `json:"ended"`
+
+	// ungrouped has the keys if only an estimated time has kept them out of the guess.
+	ungrouped []string
 }
 
 // Near reports whether two groups are so close in time that they can be parts of one mistake.
 func (m Mistake) Near(other Mistake) bool {
-	return m.Time.Sub(other.Ended) <= maxPause && other.Time.Sub(m.Ended) <= maxPause
+	return m.earliest().Sub(other.Ended) <= maxPause && other.earliest().Sub(m.Ended) <= maxPause
 }
+
+func (m Mistake) earliest() time.Time { return cmp.Or(m.NotBefore, m.Time) }
 
 // request is a request that has deleted keys.
 type request struct {
@@ -63,6 +70,8 @@ type request struct {
 	// began and beganAt are those of Kubernetes' mark, or else of the request. began is 0 for a mark before the changes.
 	began   int64
 	beganAt time.Time
+	// estimated reports whether beganAt is only an estimate.
+	estimated bool
 	// dependents are the deletions that Kubernetes has made because of this one.
 	dependents []*request
 }
@@ -73,7 +82,7 @@ type Finder struct{ requests []*request }
 // Add adds the next change, whose events must be deletions. notBefore is its earliest possible time if its time is
 // an estimate, or else zero.
 func (f *Finder) Add(c rebuild.Change, notBefore time.Time) {
-	r := &request{Deletion: c.Deletion, notBefore: notBefore, began: c.Revision, beganAt: c.Time}
+	r := &request{Deletion: c.Deletion, notBefore: notBefore, began: c.Revision, beganAt: c.Time, estimated: !notBefore.IsZero()}
 	if c.Run != "" {
 		r.User = keychange.RunUser
 	}
@@ -83,7 +92,7 @@ func (f *Finder) Add(c rebuild.Change, notBefore time.Time) {
 	if len(c.Events) == 1 {
 		e := c.Events[0]
 		if r.object = e.Before.Object; e.Mark != nil {
-			r.began, r.beganAt = e.Mark.Revision, e.Mark.Time
+			r.began, r.beganAt, r.estimated = e.Mark.Revision, e.Mark.Time, e.Mark.Estimated
 		}
 	}
 	f.requests = append(f.requests, r)
@@ -110,6 +119,9 @@ func (f *Finder) describe(g *group) Mistake {
 	}
 	if m.Keys = int64(len(keys)); m.Requests > 1 {
 		m.Key = commonPrefix(keys)
+	}
+	if g.requests[0].estimated && !g.isExact() {
+		m.ungrouped = keys
 	}
 	m.Deleted = f.exactly(all, keypattern.Filter{Match: m.Patterns})
 	return m
@@ -172,11 +184,14 @@ func keysOf(requests []*request) (all []string) {
 	return all
 }
 
-// standsAlone reports whether the request itself, a lease or Kubernetes shows exactly which keys belong to the group.
-func (g *group) standsAlone() bool {
+// isExact reports whether the request itself, a lease or Kubernetes shows exactly which keys belong to the group.
+func (g *group) isExact() bool {
 	first := g.requests[0]
 	return first.isContainer() || first.Lease != "" || len(first.keys) >= many
 }
+
+// standsAlone reports whether a group takes no part in the guess.
+func (g *group) standsAlone() bool { return g.isExact() || g.requests[0].estimated }
 
 // continuesWith reports whether another group began without a longer pause after g.
 func (g *group) continuesWith(next *group) bool {

@@ -18,9 +18,11 @@ import (
 // history makes one revision for each request, beginning with 1.
 type history struct {
 	Finder
-	at      rebuild.Deletion
-	objects map[string]kubemeta.Object
-	marks   map[string]*keychange.Mark
+	at rebuild.Deletion
+	// notBefore is set while the times are estimates.
+	notBefore time.Time
+	objects   map[string]kubemeta.Object
+	marks     map[string]*keychange.Mark
 }
 
 func (h *history) wait(seconds int) { h.at.Time = h.at.Time.Add(time.Duration(seconds) * time.Second) }
@@ -30,7 +32,7 @@ func (h *history) write() { h.at.Revision++ }
 
 func (h *history) mark(key string) {
 	h.write()
-	h.marks[key] = &keychange.Mark{Revision: h.at.Revision, Time: h.at.Time}
+	h.marks[key] = &keychange.Mark{Revision: h.at.Revision, Time: h.at.Time, Estimated: !h.notBefore.IsZero()}
 }
 
 // object returns the metadata of a key: the story's, or else what a key such as /r/pods/shop/web implies.
@@ -55,7 +57,7 @@ func (h *history) delete(keys string) {
 	for key := range strings.FieldsSeq(keys) {
 		c.Events = append(c.Events, keychange.Event{Key: []byte(key), Before: &keychange.Version{Object: h.object(key)}, Mark: h.marks[key]})
 	}
-	h.Add(c, time.Time{})
+	h.Add(c, h.notBefore)
 }
 
 func (h *history) deleteEach(prefix string, n int) {

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/restore"
+)
+
+// lateDeletions returns the ungrouped deletions that the list does not show as one row, the most keys first.
+func lateDeletions(all []restore.Mistake, least int64) []restore.LateDeletions {
+	late := slices.DeleteFunc(restore.Ungrouped(all), func(s restore.LateDeletions) bool { return s.Groups == 1 && int64(s.Keys) >= least })
+	slices.SortStableFunc(late, func(a, b restore.LateDeletions) int { return cmp.Compare(b.Keys, a.Keys) })
+	return late
+}
+
+// sayLateDeletions says how to choose among them. Its commands change nothing, because some of the deletions can be intended.
+func (u *ui) sayLateDeletions(late []restore.LateDeletions, p logPlace) {
+	if len(late) == 0 {
+		return
+	}
+	u.say("\nThese deletions are not grouped, because their times are only estimates. Some of them can be intended.")
+	for _, s := range late[:min(len(late), maxUndos)] {
+		words := []string{"--deleted", restore.Revisions{s.Revisions}.String()}
+		for _, pattern := range s.Patterns {
+			words = append(words, "--match", pattern.String())
+		}
+		what := countKeys(s.Keys)
+		if s.User != "" {
+			what += " by " + clean(s.User)
+		}
+		u.say("%s, between %s and %s. To see the keys, run:\n  %s --dry-run", what,
+			s.NotBefore.UTC().Format(time.RFC3339), s.NotAfter.UTC().Format(time.RFC3339), p.undelete(s.Cluster, words...))
+	}
+	if more := len(late) - maxUndos; more > 0 {
+		u.say("Smaller series that are not shown: %d.", more)
+	}
+	u.say("With --min-keys 1, the list has each deletion with its revision. To undo a mistake, give only its revisions to --deleted, or add --exclude. Then remove --dry-run.")
+}
