@@ -159,7 +159,7 @@ func (u *ui) sayLastChange(h *historyPrinter, began time.Time, p logPlace) {
 			"A pattern must match the whole key, such as '/app/*', and never matches the keys below /quorumd/.", began.UTC().Format(time.RFC3339))
 	case h.asJSON || words == nil:
 	case h.last.Overwrites():
-		u.say("\nTo undo the last change, run the next command. For an earlier value, give it the revision of that row.\n  %s", p.undelete(h.last.Cluster, words...))
+		u.say("\nTo undo the last change, run the next command. For an earlier value, replace --changed with --overwrite --revision, and give it the revision and the key of that row.\n  %s", p.undelete(h.last.Cluster, words...))
 	default:
 		u.say("\nTo undo the last change, run:\n  %s", p.undelete(h.last.Cluster, words...))
 	}

@@ -18,13 +18,14 @@ import (
 	"github.com/quorumd/quorumd/agent/restore"
 )
 
-// undeleteFlags are the flags of quorumd backup undelete. Exactly one of moment, deleted and revert is set.
+// undeleteFlags are the flags of quorumd backup undelete. Exactly one of moment, deleted, changed and revert is set.
 type undeleteFlags struct {
 	job         restore.Undelete
 	moment      *restore.Moment
 	deleted     restore.Revisions
+	changed     restore.Revisions
 	revert      restore.UndeleteRun
-	cluster     model.ClusterID // of deleted and revert, or 0 for the running one
+	cluster     model.ClusterID // of deleted, changed and revert, or 0 for the running one
 	url         string
 	dryRun, yes bool
 	output      *choice
@@ -32,24 +33,26 @@ type undeleteFlags struct {
 
 func (a *app) backupUndeleteCommand() *cobra.Command {
 	var f undeleteFlags
-	var match, exclude, deleted []string
+	var match, exclude, deleted, changed []string
 	cmd := &cobra.Command{
 		Use:   "undelete",
 		Short: "Write deleted or overwritten keys back, while the cluster keeps running",
-		Long: `Write keys back that are missing now. The command shows these keys, and asks before it writes.
+		Long: `Write deleted or overwritten keys back. The command shows the keys, and asks before it writes.
 Run it on a member, because it uses the agent's certificate and password. Choose the keys in
 one of these ways:
 
   --deleted             those that were deleted at these revisions. Each gets the last value that
                         it had before, without Kubernetes' mark for deletion.
                         'quorumd backup deletions' prints this command for each mistake.
+  --changed             those that were changed, deleted or created at these revisions. Each gets
+                        its state from before, unless a client has written or deleted it since.
+                        'quorumd backup history' prints this command for the last request.
   --revision or --time  those that existed at this moment, with their values of that moment.
-                        'quorumd backup history' prints this command for an overwritten value.
   --latest              those in the newest backup. Without backup.log.every, that is the newest
                         snapshot, so this undoes a delete until the next snapshot is made.
   --revert              those that an earlier run has changed. Each run prints this command.
 
-A key that exists with another value is named, and stays as it is, unless you add --overwrite.
+A key with a later value of a client is named, and stays as it is, unless you add --overwrite.
 Even then, a key is changed only if no client has written it since the list was shown. So you
 can repeat the command after an error. At the end, it reads the keys back.
 
@@ -61,6 +64,7 @@ A pattern must match the whole key. A * matches any bytes, also slashes. Write \
 \\ for a backslash, and \x0a for any byte.`,
 		Example: `  quorumd backup undelete --deleted 1820-1851 --match '/app/*'
   quorumd backup undelete --deleted 1820-1851 --exclude '/app/sessions/*' --dry-run
+  quorumd backup undelete --changed 2410 --match '/app/*'
   quorumd backup undelete --time 10m --match /app/password --overwrite
   quorumd backup undelete --latest --match '/app/*'`,
 		Args: cobra.NoArgs,
@@ -69,6 +73,7 @@ A pattern must match the whole key. A * matches any bytes, also slashes. Write \
 	moment, flags := addMomentFlags(cmd), cmd.Flags()
 	urlFlag(cmd, &f.url)
 	flags.StringArrayVar(&deleted, "deleted", nil, "undo the deletions at these revisions, such as 1820 or 1820-1851,1860; can be repeated")
+	flags.StringArrayVar(&changed, "changed", nil, "undo all changes at these revisions, such as 2410 or 2410-2415; can be repeated")
 	flags.StringVar((*string)(&f.revert), "revert", "", "undo the earlier run of this command that has printed this name")
 	flags.StringArrayVar(&match, "match", nil, "pattern for the keys; can be repeated")
 	flags.StringArrayVar(&exclude, "exclude", nil, "pattern for keys to leave out; can be repeated")
@@ -77,8 +82,8 @@ A pattern must match the whole key. A * matches any bytes, also slashes. Write \
 	flags.BoolVar(&f.dryRun, "dry-run", false, "list all keys that the command would write, and change nothing")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
-		if flags.Changed("deleted") || flags.Changed("revert") {
-			err = f.selectInLog(moment, strings.Join(deleted, ","))
+		if flags.Changed("deleted") || flags.Changed("changed") || flags.Changed("revert") {
+			err = f.selectInLog(moment, strings.Join(deleted, ","), strings.Join(changed, ","))
 		} else if f.moment, err = moment.moment(); err == nil && (f.moment == nil || len(match) == 0) {
 			err = mistake("either --deleted, or a moment and a pattern are required, for example --time 10m --match '/app/*'; to get the whole command, run: quorumd backup deletions")
 		}
@@ -96,14 +101,19 @@ A pattern must match the whole key. A * matches any bytes, also slashes. Write \
 	return cmd
 }
 
-// selectInLog reads --deleted or --revert.
-func (f *undeleteFlags) selectInLog(m *momentFlags, deleted string) (err error) {
+// selectInLog reads --deleted, --changed or --revert.
+func (f *undeleteFlags) selectInLog(m *momentFlags, deleted, changed string) (err error) {
 	set := m.cmd.Flags().Changed
+	selections := slices.DeleteFunc([]string{"deleted", "changed", "revert", "revision", "time", "latest"}, func(name string) bool { return !set(name) })
 	switch {
-	case set("deleted") && set("revert"), slices.ContainsFunc([]string{"revision", "time", "latest"}, set):
-		return mistake("only one of --deleted, --revert, --revision, --time and --latest is allowed")
+	case len(selections) > 1:
+		return mistake("only one of --deleted, --changed, --revert, --revision, --time and --latest is allowed")
 	case set("revert") && f.revert.After() < 1:
 		return mistake("invalid --revert %q: must be the name that the earlier run has printed, such as 1902-k3j5", f.revert)
+	case set("changed"):
+		if err := f.changed.UnmarshalText([]byte(changed)); err != nil {
+			return mistake("invalid --changed: %w; to get the whole command, run quorumd backup history with the key", err)
+		}
 	case set("deleted"):
 		if err := f.deleted.UnmarshalText([]byte(deleted)); err != nil {
 			return mistake("invalid --deleted: %w; to get the whole command, run: quorumd backup deletions", err)
@@ -154,6 +164,9 @@ func (a *app) undelete(ctx context.Context, f undeleteFlags) error {
 	plan, err := f.job.Plan(ctx)
 	if err != nil {
 		return unwritten(err)
+	}
+	if losesValues := len(plan.Replace)+len(plan.Remove) > 0; f.changed != nil && losesValues && !canRevert && !f.dryRun {
+		return unwritten(errors.New("--changed would replace values, and only the stored log can keep them: set backup.log.every, and repeat the command"))
 	}
 	r := newUndeleteReport(a.ui, f, source, plan)
 	r.sayPlan(running)
@@ -211,9 +224,14 @@ func (a *app) openKeys(ctx context.Context, f *undeleteFlags, store *backup.Stor
 	if f.moment != nil {
 		return a.openMoment(ctx, f, store, seen, log)
 	}
-	if s.revision = f.revert.After(); f.revert != "" {
+	switch {
+	case f.revert != "":
+		s.revision = f.revert.After()
 		f.job.Logged, err = log.Written(ctx, f.revert)
-	} else {
+	case f.changed != nil:
+		s.revision = f.changed[0].First - 1
+		f.job.Logged, err = log.Changed(ctx, f.changed)
+	default:
 		s.revision = f.deleted[0].First - 1
 		f.job.Logged, err = log.Deleted(ctx, f.deleted)
 	}

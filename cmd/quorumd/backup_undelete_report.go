@@ -49,6 +49,8 @@ func (r *undeleteReport) sayPlan(running model.ClusterID) {
 		u.say("Keys that match at revision %d: %d", r.Revision, r.plan.Total)
 	case r.flags.revert != "":
 		u.say("Keys that the run has changed: %d", r.plan.Total)
+	case r.flags.changed != nil:
+		u.say("Keys in these changes: %d", r.plan.Total)
 	default:
 		u.say("Keys in these deletions: %d", r.plan.Total)
 	}
@@ -82,8 +84,8 @@ func (r *undeleteReport) sayRemarks() {
 	r.list(r.Remove, changed, "The command removes these keys:")
 	r.list(r.WithLease, "", "These keys had a lease, so they are left out. To write them, add --leases:")
 	r.list(r.Different, changed, "These keys exist with another value or lease, and stay as they are. To change them, too, add --overwrite:")
-	r.list(r.DeletedAgain, "deleted again at revision", "These keys had another value when they were last deleted, so they are left out. "+
-		"For that value, use --deleted with the later revision. For the older one, add --overwrite:")
+	r.list(r.DeletedAgain, "deleted again at revision", "These keys were deleted afterwards, so they are left out. "+
+		"For their last value, use --deleted with the later revision. For the older one, add --overwrite:")
 	r.list(r.Older, deleted, "warning: these keys return with an older value than their last one. For the last one, use --deleted with the revision of their deletion:")
 	r.list(r.CreatedLater, deleted, "warning: these keys were created after that moment, so they stay missing. To get them, use --deleted with the revision of their deletion:")
 	r.list(r.DeletedTwice, "", "These keys were deleted more than once at these revisions. Each gets the value from before its last deletion:")
@@ -159,6 +161,8 @@ func (r *undeleteReport) failure(done restore.Undeleted, cause error) error {
 	switch {
 	case cause != nil:
 		return stoppedAfter(cause, done, r.plan.Steps())
+	case len(r.GoneAgain) > 0 && r.flags.changed != nil:
+		return fmt.Errorf("a client still deletes keys, and has removed %d again: stop that client, and run quorumd backup history with these keys", len(r.GoneAgain))
 	case len(r.GoneAgain) > 0:
 		return fmt.Errorf("a client still deletes keys, and has removed %d again: stop that client, and repeat this command", len(r.GoneAgain))
 	case len(r.Raced) > 0 && changesOthers:

@@ -37,6 +37,8 @@ func undoSuites() []suite {
 				scenario{name: "leases, and requests with several keys", run: undoWhole})},
 		{name: "undo in a busy cluster, more seeds", cfg: withLogAndUsers, size: 1, waits: true,
 			scenarios: append(rounds(2, 12*(1+*more)), scenario{name: "keys deleted twice", run: undoDeletedTwice},
+				scenario{name: "one request among later writes", run: undoRequest},
+				scenario{name: "deletions while the agent is frozen", run: undoLateDeletions},
 				scenario{name: "a log that lacks the row", run: undoWithoutLog})},
 	}
 }

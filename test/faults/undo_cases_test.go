@@ -35,12 +35,14 @@ func undoOverwrite(w *world) error {
 		return fmt.Errorf("want two rows without values, got %q", rows)
 	}
 
-	p := l.paste(strings.Replace(table.undo(), " --overwrite", "", 1)).want(0)
+	// A client writes the key after the preview. From then on, it needs --overwrite.
+	l.wantWrites(l.paste(table.undo(), func() { l.put(app, key) }).want(0, "The command replaces", "since the list was shown"), nil)
+	p := l.paste(table.undo()).want(0)
 	if l.wantWrites(p, nil); !slices.Equal(p.listed("exist with another value"), []string{key}) {
 		return fmt.Errorf("the preview must name the key: %s", p)
 	}
-	l.wantWrites(l.paste(table.undo(), func() { wrong = l.put(app, key) }).want(1, "since the list was shown"), nil)
-	p = l.paste(table.undo()).want(0, "The command replaces", "left them: 1 of 1")
+	l.wantWrites(l.paste(table.undo()+" --overwrite", func() { wrong = l.put(app, key) }).want(1, "since the list was shown"), nil)
+	p = l.paste(table.undo()+" --overwrite").want(0, "The command replaces", "left them: 1 of 1")
 	l.wantWrites(p, map[string]string{key: right.Value})
 	l.wantWrites(l.paste(p.undo()).want(0), map[string]string{key: wrong.Value})
 	return nil

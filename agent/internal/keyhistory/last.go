@@ -20,6 +20,8 @@ type Last struct {
 	revision           int64
 	keys, used         []keypattern.Pattern
 	updates, hadLeases bool
+	// endsVersion is false if the request has only created keys.
+	endsVersion bool
 }
 
 // Add adds the next row.
@@ -30,9 +32,7 @@ func (l *Last) Add(r Row) {
 	if r.Revision != l.revision || r.Cluster != l.Cluster {
 		*l = Last{Patterns: l.Patterns, Cluster: r.Cluster, revision: r.Revision}
 	}
-	if r.Change == Created { // it has no earlier value
-		return
-	}
+	l.endsVersion = l.endsVersion || r.Change != Created
 	if l.updates, l.hadLeases = l.updates || r.IsUpdate(), l.hadLeases || r.HadLease; len(l.keys) <= namedKeys {
 		l.keys = append(l.keys, r.Key)
 	}
@@ -46,23 +46,19 @@ func (l *Last) Add(r Row) {
 // Overwrites reports whether the undo replaces values.
 func (l *Last) Overwrites() bool { return l.updates }
 
-// Undo returns the flags with which quorumd backup undelete brings back what the request has ended, or nil.
+// Undo returns the flags with which quorumd backup undelete undoes the rows of the request, and no other change.
+// It returns nil if the request has left nothing to bring back.
 func (l *Last) Undo() (words []string) {
-	if len(l.keys) == 0 {
+	if !l.endsVersion {
 		return nil
 	}
-	if words = []string{"--deleted", strconv.FormatInt(l.revision, 10)}; l.updates {
-		words = []string{"--revision", strconv.FormatInt(l.revision-1, 10)}
-	}
+	words = []string{"--changed", strconv.FormatInt(l.revision, 10)}
 	match := l.keys
 	if len(match) > namedKeys {
 		match = l.used
 	}
 	for _, p := range match {
 		words = append(words, "--match", p.String())
-	}
-	if l.updates {
-		words = append(words, "--overwrite")
 	}
 	if l.hadLeases {
 		words = append(words, "--leases")

@@ -15,10 +15,11 @@ func TestUndoHasTheWholeRequest(t *testing.T) {
 		return all
 	}
 	for want, last := range map[string][]Row{
-		"--deleted 9 --match /a/1 --match /a/2":              rows(9, Deleted, "/a/1 /a/2"),
-		"--deleted 9 --match /a/lock --leases":               rows(9, Expired, "/a/lock"),
-		"--revision 8 --match /a/* --overwrite --leases":     rows(9, Changed, "/a/1 /a/2 /a/3 /a/4 /a/5 /a/lock"),
-		"--revision 8 --match /a/1 --match /a/2 --overwrite": append(rows(9, Changed, "/a/1"), rows(9, Deleted, "/a/2")...),
+		"--changed 9 --match /a/1 --match /a/2":     rows(9, Deleted, "/a/1 /a/2"),
+		"--changed 9 --match /a/lock --leases":      rows(9, Expired, "/a/lock"),
+		"--changed 9 --match /a/* --leases":         rows(9, Changed, "/a/1 /a/2 /a/3 /a/4 /a/5 /a/lock"),
+		"--changed 9 --match /a/1 --match /a/3":     append(rows(9, Changed, "/a/1"), rows(9, Deleted, "/a/3")...),
+		"--changed 9 --match /a/new --match /a/old": append(rows(9, Created, "/a/new"), rows(9, Deleted, "/a/old")...),
 		"": rows(9, Created, "/a/1"),
 	} {
 		l := Last{Patterns: []keypattern.Pattern{{"/a/", ""}, {"/b/", ""}}}

@@ -51,6 +51,8 @@ type Logged struct {
 	later  Later
 	end    int64 // the last revision that later covers
 	values *os.File
+	// allChanges reports whether the selection has each change in its revisions, and not only the deletions.
+	allChanges bool
 }
 
 // Close removes the temporary file with the values.
@@ -70,6 +72,23 @@ func (l *Logged) set(e keychange.Event, want *keychange.Version) *key {
 	}
 	delete(l.later, k.name)
 	return k
+}
+
+// undo adds a change of a key. The key goes back through a series of such changes, but never past another write.
+func (l *Logged) undo(e keychange.Event) {
+	k := l.byName[string(e.Key)]
+	if _, deletedBetween := l.later[string(e.Key)]; k == nil || deletedBetween || revisionOf(e.Before) != k.own {
+		k = l.set(e, e.Lost())
+	}
+	k.own, k.twice = revisionOf(e.After), false
+}
+
+// revisionOf returns 0 for a key that does not exist.
+func revisionOf(v *keychange.Version) int64 {
+	if v == nil {
+		return 0
+	}
+	return v.Revision
 }
 
 // read replays the log after a revision. choose gets each event, and reports whether it is one to undo.
@@ -103,7 +122,27 @@ func (l Log) tail(ctx context.Context, t replay.Tail, visit func(replay.Change, 
 
 // Deleted returns what the deletions in some revisions have removed.
 func (l Log) Deleted(ctx context.Context, revisions keychange.Revisions) (*Logged, error) {
+	return l.atRevisions(ctx, revisions, deletions)
+}
+
+// Changed returns the states that keys had before their changes in some revisions.
+func (l Log) Changed(ctx context.Context, revisions keychange.Revisions) (*Logged, error) {
+	return l.atRevisions(ctx, revisions, allChanges)
+}
+
+// changeKind says which changes in its revisions a selection has, and names them in errors.
+type changeKind struct{ plural, participle, listedBy string }
+
+var (
+	deletions  = changeKind{"deletions", "deleted", "quorumd backup deletions"}
+	allChanges = changeKind{"changes", "changed", "quorumd backup history '*'"}
+)
+
+func (l Log) atRevisions(ctx context.Context, revisions keychange.Revisions, kind changeKind) (*Logged, error) {
 	t := replay.Tail{After: revisions[0].First - 1, Selected: keychange.Selection{KeepDeleted: revisions}}
+	if kind == allChanges {
+		t.Selected.WritesAt = revisions
+	}
 	for {
 		var marked time.Time // the earliest mark that the replay has not seen
 		found, end, err := l.read(ctx, t, func(found *Logged, c replay.Change, e keychange.Event) bool {
@@ -113,11 +152,15 @@ func (l Log) Deleted(ctx context.Context, revisions keychange.Revisions) (*Logge
 			if m := e.Mark; m != nil && m.Unmarked == nil {
 				marked = model.FirstOf(cmp.Or(marked, m.Time), m.Time)
 			}
-			found.set(e, e.Lost())
+			if kind == allChanges {
+				found.undo(e)
+			} else {
+				found.set(e, e.Lost())
+			}
 			return true
 		})
 		if err != nil {
-			return nil, fmt.Errorf("read the deletions at %s: %w", revisions, err)
+			return nil, fmt.Errorf("read the %s at %s: %w", kind.plural, revisions, err)
 		}
 		if !marked.IsZero() && t.Context.IsZero() {
 			found.Close()
@@ -125,7 +168,8 @@ func (l Log) Deleted(ctx context.Context, revisions keychange.Revisions) (*Logge
 			t.Context = marked.Add(-clockSkew)
 			continue
 		}
-		err = cmp.Or(checkRead(revisions, end, found.Unread), found.finish(l, "no selected key was deleted at "+revisions.String()))
+		found.allChanges = kind == allChanges
+		err = cmp.Or(kind.checkRead(revisions, end, found.Unread), found.finish(l, "no selected key was "+kind.participle+" at "+revisions.String()))
 		if err != nil {
 			found.Close()
 			return nil, err
@@ -138,15 +182,15 @@ func (l Log) Deleted(ctx context.Context, revisions keychange.Revisions) (*Logge
 const clockSkew = time.Minute
 
 // checkRead returns an error unless a replay has read all of these revisions.
-func checkRead(revisions keychange.Revisions, end int64, unread replay.Unread) error {
-	const remedy = "to see which deletions it has, run: quorumd backup deletions"
+func (kind changeKind) checkRead(revisions keychange.Revisions, end int64, unread replay.Unread) error {
+	remedy := fmt.Sprintf("to see which %s it has, run: %s", kind.plural, kind.listedBy)
 	for _, g := range unread {
 		missing := keychange.Range{First: g.From.Revision + 1, Last: g.To.Revision}
 		if g.Open || g.To.Revision == 0 {
 			missing.Last = math.MaxInt64
 		}
 		if revisions.Overlaps(missing) {
-			return fmt.Errorf("the stored log lacks a part of these deletions: %s; %s", g, remedy)
+			return fmt.Errorf("the stored log lacks a part of these %s: %s; %s", kind.plural, g, remedy)
 		}
 	}
 	if last := revisions[len(revisions)-1].Last; last > end {

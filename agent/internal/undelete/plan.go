@@ -30,7 +30,7 @@ type key struct {
 	name string
 	// want is nil if the key should not exist.
 	want *keychange.Version
-	// own is the revision at which a reverted run has written the key, or 0.
+	// own is the revision at which the change to undo has written the key, or 0.
 	own int64
 	// twice reports whether the selection has several deletions of the key.
 	twice bool
@@ -76,8 +76,8 @@ type Remarks struct {
 	Different []Remark `json:"different,omitempty"`
 	Replace   []Remark `json:"replace,omitempty"`
 	Remove    []Remark `json:"remove,omitempty"`
-	// DeletedAgain stay missing, because a later deletion has removed a newer value. Older have such a
-	// value, too, but are written.
+	// DeletedAgain stay missing, because of a later deletion. Older are written, although such a deletion has
+	// removed a newer value.
 	DeletedAgain []Remark `json:"deleted_again,omitempty"`
 	Older        []Remark `json:"changed_later,omitempty"`
 	// CreatedLater were created after the moment, and are missing.
@@ -152,6 +152,8 @@ func (j Job) later(name string) (deletion, bool) {
 func (p *Plan) add(k *key) {
 	later, deletedLater := p.job.later(k.name)
 	lostNewer := deletedLater && k.want != nil && later.lost != k.want.Sum && !k.seen.Exists()
+	// A selection of deletions can be repeated after a client has deleted the same values again.
+	staysDeleted := p.job.Logged != nil && !k.seen.Exists() && (lostNewer || k.own != 0 || deletedLater && p.job.Logged.allChanges)
 	isOthers := k.seen.Exists() && k.seen.Revision != k.own
 	switch {
 	case k.is(k.seen):
@@ -164,7 +166,7 @@ func (p *Plan) add(k *key) {
 		p.Existing, p.Different = p.Existing+1, append(p.Different, k.remark(k.seen.Revision))
 	case k.want != nil && k.want.Lease != 0 && !p.job.Leases:
 		p.Leased, p.WithLease = p.Leased+1, append(p.WithLease, k.remark(0))
-	case lostNewer && p.job.Logged != nil && !p.job.Overwrite:
+	case staysDeleted && !p.job.Overwrite:
 		p.DeletedAgain = append(p.DeletedAgain, k.remark(later.revision))
 	default:
 		if lostNewer {
