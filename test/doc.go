@@ -52,6 +52,7 @@
 //	test/kit/checkout           finds the checkout, and builds its programs
 //	test/kit/reference          keeps the generated parts of the manual equal to the code
 //	test/kit/awswords           finds words about AWS, which the platform static must not show
+//	test/kit/ownmounts          runs a test in a mount namespace of its own
 //	test/kit/ports              reserves addresses and ports
 //	test/kit/testca             creates certificates
 //	test/kit/authtoken          sends requests to etcd with a given token

@@ -35,6 +35,9 @@ var ownerTexts = map[string]struct{ meaning, do string }{
 	"LearnerStuck": {"The member list has had a learner for five minutes. kubeadm promotes a learner only during `kubeadm join`, so one from a failed join stays. " +
 		"Until it is removed, no node gets the lock, and no other one can join.", endFailedJoin},
 	"MemberUnhealthy": {"This node's member or another voter does not serve clients. The agents neither restart nor remove it.", replaceByOwner},
+	"AwaitMount": {"A mount has come or gone, and etcd's data has gone with it. That data probably still exists. The kubelet can have started an empty etcd in its place.",
+		"Run `quorumd status`, which names the path. Move etcd.yaml out of `/etc/kubernetes/manifests`, and wait until etcd has ended. Mount what is missing, or unmount what hides the data. Then move etcd.yaml back. " +
+			"If the old disk is lost, or you give its data up, run `systemctl stop quorumd; quorumd forget volume; systemctl start quorumd`, and follow `quorumd status`."},
 	"VotersUnhealthy": {do: replaceByOwner},
 	"EtcdUnresponsive": {"This node's etcd accepts no requests, while the other members have a leader. The agent does not restart it. The kubelet does if etcd's liveness probe keeps failing.",
 		"Check the disk and the memory of this node. " + podsLog + "If etcd keeps hanging, restart it (docs/kubernetes.md, Restart etcd, or renew its certificates)."},

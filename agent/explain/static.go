@@ -84,8 +84,8 @@ var staticTexts = map[string]struct{ meaning, do string }{
 		"If this reason stays, run `quorumd status --verbose`, which shows what is missing. Then run `quorumd status` on the nodes that it names."},
 	"PeerURLInUse": {do: "Run `quorumd status --verbose`, which names the member. If this machine replaces that member's machine, take the old name from the list, and run `quorumd remove` with it. " +
 		"Otherwise two nodes have the same address: correct the address of one of them."},
-	"AwaitMount": {do: "Run `quorumd status --verbose`, which names the mount unit, the path or the volume. Mount it. " +
-		"If the volume is lost, mount an empty one, and the node joins again. If you have moved the data on purpose, check that etcd's directories have the complete and newest data of this member. " +
+	"AwaitMount": {do: "Run `quorumd status --verbose`, which names the mount unit, the path or the volume. Mount what is missing, or unmount what hides the data. If that mount is busy, stop etcd first. " +
+		"If the volume is lost, mount an empty one, and the node joins again. If you have changed the mounts on purpose, check that etcd's directories have the complete and newest data of this member, or that you can give that data up. " +
 		"Only then run `systemctl stop quorumd; quorumd forget volume; systemctl start quorumd` (docs/operate.md, Late mounts)."},
 	"LowDiskSpace": {"The file system of etcd's data directory has less free space than etcd's reserve, or the next backup on it would take some of that reserve. The reserve is the size of the database, and up to 1.5 GB more. " +
 		"When the disk is full, etcd stops, and cannot start until there is free space. Its data stays unchanged. With less than 128 MB, a new node does not join. " +

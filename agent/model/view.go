@@ -231,10 +231,12 @@ type Data struct {
 	Volume Volume
 	// Mount is the directory's systemd mount unit if that unit is not active. Otherwise it is empty.
 	Mount string
-	// Unmounted is a path in Record.Volume.Mounts that is missing now, or empty if none is missing.
+	// Unmounted is a mount or a link that has led to the data and is missing now, or empty if none is missing.
 	// While a path is missing, Empty is true. The directory can have files, but these are not the
 	// member's data, for example an old copy that the mount usually hides.
 	Unmounted string
+	// Hidden is the path of a new mount that has come when the member's data has gone, or empty. Empty is then true, too.
+	Hidden string
 }
 
 // Peer is the report of another agent about its node.

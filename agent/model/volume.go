@@ -52,11 +52,13 @@ func haveCommonDisk(a, b string) bool {
 	return a == "" || b == "" || slices.ContainsFunc(strings.Split(a, "+"), func(id string) bool { return slices.Contains(disks, id) })
 }
 
-// NotMounted returns why the file system of etcd's data directory is probably not mounted yet. It
-// returns "" if the file system is mounted. Until the file system is mounted, the directory can be
-// empty although no data is lost.
+// NotMounted returns why the file system of etcd's data directory is probably not mounted yet, or is
+// hidden by another one. It returns "" if the file system is in its place. Until then, the directory
+// can be empty although no data is lost.
 func (r Record) NotMounted(d Data) string {
 	switch {
+	case d.Hidden != "":
+		return problem.MountedOver.With(say.File(d.Hidden)).String()
 	case d.Unmounted != "" && d.Mount == "":
 		return problem.NotMounted.With(say.File(d.Unmounted)).String()
 	case !d.Empty && !r.Replaced(d):

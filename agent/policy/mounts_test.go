@@ -53,6 +53,24 @@ func TestMissingMountInSummary(t *testing.T) {
 	}
 }
 
+// TestHiddenData checks that data below a new mount does not count as lost.
+func TestHiddenData(t *testing.T) {
+	for _, hasOwner := range []bool{false, true} {
+		cfg, v := model.DefaultConfig(), unmountedNode()
+		if cfg.Platform.HasOwner = hasOwner; hasOwner { // the kubelet has started an empty etcd
+			v = steady()
+		}
+		v.Data.Value = model.Data{Dir: "/var/lib/etcd", Empty: true, Hidden: "/var/lib/etcd"}
+		_, d := Next(cfg, model.State{}, v)
+		if join := d.Verdicts[model.ConcernJoin]; join.Reason != model.AwaitMount || join.Action != nil || newPass(cfg, model.State{}, &v).HasNoData() {
+			t.Errorf("owner: %t: got the verdict %+v, want a node with data that waits", hasOwner, join)
+		}
+		if s := d.Summary; !strings.Contains(s.Text(), "a new mount at /var/lib/etcd hides") || s.Command != "quorumd explain AwaitMount" || s.State == model.ClusterOK {
+			t.Errorf("owner: %t: got the summary %+v, want the mount and the way forward", hasOwner, s)
+		}
+	}
+}
+
 // TestMountsLearned checks that the agent adds mounts to the record while etcd runs, and never
 // deletes one.
 func TestMountsLearned(t *testing.T) {

@@ -181,17 +181,20 @@ func (r *Restore) checkJob(ctx context.Context, o Options) error {
 }
 
 // checkMounted returns an error if a mount of this node's member is missing. The mount would later
-// hide restored data, or bring back data that should be archived.
+// hide restored data, or bring back data that should be archived. So would the end of a mount that hides the data.
 func (r *Restore) checkMounted() error {
 	rec, err := r.store.Load()
 	if err != nil || !r.Managed || rec.Instance != r.self.Instance {
 		return err
 	}
 	path, err := datadir.Unmounted(rec.Volume.Mounts.Paths())
-	if err != nil || path == "" {
+	if err != nil {
 		return err
 	}
-	return fmt.Errorf("etcd's data is behind %s, which is not mounted: mount it, and repeat this command; if the mount no longer exists, run: quorumd explain %s", path, model.AwaitMount)
+	if path != "" {
+		return notMounted(path)
+	}
+	return CheckDataInReach(r.store.Dir)
 }
 
 // checkOldCluster returns an error if the old cluster still serves.

@@ -40,13 +40,10 @@ var savedFacts = []savedFact{{
 	short: "Accept that etcd's data is now on another volume or mount",
 	long: `Delete the id of the volume and the mounts that the agent has saved for etcd's data. The
 agent then starts etcd with the data that the directories have now. Use this command after
-you have moved the data on purpose (AwaitMount), or have replaced the volumes of all nodes
-while etcd was stopped everywhere (VolumeReplaced).`,
-	risk: "etcd's directories must have the complete and newest data of this member. With an older copy, the cluster can lose acknowledged writes.",
-	remove: func(r *model.Record) (had bool) {
-		had, r.Volume = r.Volume != (model.Volume{}), model.Volume{}
-		return had
-	},
+you have moved the data or replaced its disk on purpose (AwaitMount), or have replaced the
+volumes of all nodes while etcd was stopped everywhere (VolumeReplaced).`,
+	risk: "etcd's directories must have the complete and newest data of this member, unless you give that data up. With an older copy, the cluster can lose acknowledged writes.",
+	plan: planForgetVolume,
 }, {
 	name:  "wrong-etcd",
 	short: "Allow the next start after etcd has run as the wrong member",
@@ -68,6 +65,15 @@ another machine or hypervisor, or have replaced its board (MachineChanged).`,
 		"With an older copy, the cluster can lose acknowledged writes.",
 	plan: assemble.PlanMove,
 }}
+
+func planForgetVolume(_ context.Context, cfg config.Config, rec model.Record) (func() error, error) {
+	store := record.Store{Dir: cfg.StateDir}
+	if rec.Volume == (model.Volume{}) && store.LoadPlace().Member == 0 {
+		return nil, nil
+	}
+	rec.Volume = model.Volume{}
+	return func() error { return errors.Join(store.Save(rec), store.SavePlace(record.Place{})) }, nil
+}
 
 func (a *app) forgetCommand() *cobra.Command {
 	cmd := &cobra.Command{

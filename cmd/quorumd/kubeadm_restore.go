@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorumd/quorumd/agent/restore"
 	"github.com/quorumd/quorumd/cmd/quorumd/internal/controlplane"
 )
 
@@ -58,8 +59,10 @@ controllers read everything again.`,
 		a.step("checking the data and the other nodes")
 		// The plan has all that the operator has agreed to, and the agent never changes an etcd with an owner.
 		err = askAndAct(cmd.Context(), nodeChange{stateDir: cfg.StateDir,
-			check: func(ctx context.Context) ([]string, error) { return nil, node.CheckRestore(ctx, p) },
-			act:   func(ctx context.Context) error { return a.restorePlan(ctx, node, p) }})
+			check: func(ctx context.Context) ([]string, error) {
+				return nil, cmp.Or(restore.CheckDataInReach(cfg.StateDir), node.CheckRestore(ctx, p))
+			},
+			act: func(ctx context.Context) error { return a.restorePlan(ctx, node, p) }})
 		if err != nil && cmd.Context().Err() != nil {
 			return errors.New("the restore was interrupted, and no data is lost: keep the control plane stopped, and repeat this command")
 		}

@@ -54,4 +54,11 @@ func TestLateBindMount(t *testing.T) {
 			return err
 		})
 	})
+	f.step("an empty disk hides the data", 2*time.Minute, func(ctx context.Context) {
+		f.exec(ctx, h, "mount", "-t", "tmpfs", "new-disk", "/var/lib/etcd")
+		f.exec(ctx, h, "systemctl", "restart", "--no-block", etcdUnit, agentUnit)
+		awaitMount(ctx)
+		f.awaitHeadline(ctx, h, "a new mount at /var/lib/etcd hides")
+		f.exec(ctx, h, "umount", "/var/lib/etcd")
+	})
 }

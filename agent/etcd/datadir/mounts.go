@@ -97,8 +97,8 @@ func isArchived(path string) bool {
 }
 
 // mount is one line of /proc/self/mountinfo: the directory root of the file system on the device is
-// visible at the path point.
-type mount struct{ device, root, point string }
+// visible at the path point, which is in the mount with the id parent.
+type mount struct{ parent, device, root, point string }
 
 // mountTable has the mounts of this process's namespace, by mount id.
 type mountTable map[string]mount
@@ -118,7 +118,7 @@ func parseMountTable(text string) mountTable {
 	table := mountTable{}
 	for line := range strings.Lines(text) {
 		if f := strings.Split(line, " "); len(f) > 4 {
-			table[f[0]] = mount{device: f[2], root: unescape.Replace(f[3]), point: unescape.Replace(f[4])}
+			table[f[0]] = mount{parent: f[1], device: f[2], root: unescape.Replace(f[3]), point: unescape.Replace(f[4])}
 		}
 	}
 	return table

@@ -3,17 +3,16 @@
 package datadir
 
 import (
-	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
+
+	"github.com/quorumd/quorumd/test/kit/ownmounts"
 )
 
 func TestRepeats(t *testing.T) {
@@ -43,8 +42,7 @@ func TestRepeats(t *testing.T) {
 
 // TestMounts makes real mounts in a mount namespace that ends with the test.
 func TestMounts(t *testing.T) {
-	if os.Getenv(inNamespace) == "" {
-		runInNamespace(t)
+	if !ownmounts.Enter(t) {
 		return
 	}
 	must := func(err error) {
@@ -88,21 +86,5 @@ func TestMounts(t *testing.T) {
 		if got, err := Unmounted(all); got != step.want || err != nil {
 			t.Errorf("Unmounted returned %q and the error %v, want %q", got, err, step.want)
 		}
-	}
-}
-
-const inNamespace = "DATADIR_TEST_IN_NAMESPACE"
-
-// runInNamespace runs the test again in a process with its own mount namespace.
-func runInNamespace(t *testing.T) {
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
-	cmd.Env = append(os.Environ(), inNamespace+"=1")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
-	out, err := cmd.CombinedOutput()
-	if errors.Is(err, syscall.EPERM) {
-		t.Skip("a mount namespace needs root")
-	}
-	if err != nil {
-		t.Errorf("%v:\n%s", err, out)
 	}
 }

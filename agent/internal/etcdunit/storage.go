@@ -3,6 +3,7 @@ package etcdunit
 import (
 	"cmp"
 	"context"
+	"reflect"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +20,8 @@ type Storage struct {
 	Self  model.InstanceID
 	// saved is the record on disk, or nil until it is first needed.
 	saved atomic.Pointer[model.Record]
+	// place is where the data was last seen, or nil until it is first needed.
+	place atomic.Pointer[record.Place]
 }
 
 // Save writes the record to disk.
@@ -34,28 +37,11 @@ func (d *Storage) Save(r model.Record) error {
 func (d *Storage) Data() (model.Data, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), SystemdTimeout)
 	defer cancel()
-	// Check the mounts before and after the directory is read. If a mount appears or disappears in
-	// between, an empty mount point would look like lost data.
-	before, err := d.unmounted()
+	data, dirs, err := d.inspect(ctx)
 	if err != nil {
 		return model.Data{}, err
 	}
-	dirs, err := d.Dirs.Find(ctx)
-	if err != nil {
-		return model.Data{}, err
-	}
-	data, inspectErr := datadir.Inspect(dirs)
-	volume := datadir.Volume(dirs, d.Store.Dir)
-	if volume.Mounts, err = d.Dirs.Mounts(ctx, dirs); err != nil {
-		return model.Data{}, err
-	}
-	after, err := d.unmounted()
-	if path := cmp.Or(before, after); path != "" {
-		data = model.Data{Empty: true, Unmounted: path}
-	} else if err := cmp.Or(inspectErr, err); err != nil {
-		return model.Data{}, err
-	}
-	data.Dir, data.LowSpace, data.Volume = dirs.Data, datadir.LowSpace(dirs.Data), volume
+	data.Dir, data.LowSpace = dirs.Data, datadir.LowSpace(dirs.Data)
 	data.Free = datadir.Free(dirs.Data)
 	if !data.Empty {
 		data.Database = datadir.Database(dirs.Data)
@@ -84,17 +70,77 @@ func (d *Storage) Archive(why string) (string, error) {
 	return to, durable.ExplainReadOnly(err, dirs.Data, dirs.WAL)
 }
 
-// unmounted returns a saved mount of this node's member that is missing now, or "" if there is none.
-func (d *Storage) unmounted() (string, error) {
+// inspect finds and reads etcd's directories. It checks the mounts before and after that. If a mount appears or
+// disappears in between, an empty mount point would otherwise look like lost data.
+func (d *Storage) inspect(ctx context.Context) (data model.Data, dirs datadir.Dirs, err error) {
+	rec, last, err := d.expected()
+	if err != nil {
+		return data, dirs, err
+	}
+	before, err := mountChange(rec, last)
+	if err != nil {
+		return data, dirs, err
+	}
+	if dirs, err = d.Dirs.Find(ctx); err != nil {
+		return data, dirs, err
+	}
+	data, inspectErr := datadir.Inspect(dirs)
+	data.Volume = datadir.Volume(dirs, d.Store.Dir)
+	if data.Volume.Mounts, err = d.Dirs.Mounts(ctx, dirs); err != nil {
+		return data, dirs, err
+	}
+	now, placeErr := placeOf(data.Member, dirs.LogDir())
+	after, err := mountChange(rec, last)
+	hasMoved := now.Member != 0 && now.LogDir != last.LogDir && continues(last, now.LogDir)
+	hasRejoined := now.Member != 0 && data.Cluster == rec.Cluster && data.Member != rec.Member // through its owner
+	change := cmp.Or(before, after)
+	if hasMoved || hasRejoined {
+		change, err = mountChange(rec, record.Place{})
+	}
+	if change != (MountChange{}) {
+		return model.Data{Empty: true, Unmounted: change.Missing, Hidden: change.Added, Volume: data.Volume}, dirs, nil
+	}
+	if err = cmp.Or(inspectErr, err); err == nil && placeErr == nil {
+		d.keepPlace(now)
+	}
+	return data, dirs, err
+}
+
+// expected returns the record of this node and the place of its member's data. Each is zero if there is none.
+func (d *Storage) expected() (model.Record, record.Place, error) {
 	if d.saved.Load() == nil {
 		rec, err := d.Store.Load()
 		if err != nil {
-			return "", err
+			return model.Record{}, record.Place{}, err
 		}
 		d.saved.CompareAndSwap(nil, &rec) // a concurrent Save has a newer record
 	}
-	if rec := d.saved.Load(); rec.Instance == d.Self {
-		return datadir.Unmounted(rec.Volume.Mounts.Paths())
+	if d.place.Load() == nil {
+		place := d.Store.LoadPlace()
+		d.place.CompareAndSwap(nil, &place)
 	}
-	return "", nil
+	switch rec, place := *d.saved.Load(), *d.place.Load(); {
+	case rec.Instance != d.Self:
+		return model.Record{}, record.Place{}, nil
+	case rec.Member != place.Member:
+		return rec, record.Place{}, nil
+	default:
+		return rec, place, nil
+	}
+}
+
+// keepPlace saves a new place. After an error, the next observation tries again, because etcd must also start
+// while state_dir is full.
+func (d *Storage) keepPlace(now record.Place) {
+	if !reflect.DeepEqual(now, *d.place.Load()) && d.Store.SavePlace(now) == nil {
+		d.place.Store(&now)
+	}
+}
+
+// mountChange returns the mount that keeps a member from its data.
+func mountChange(rec model.Record, last record.Place) (MountChange, error) {
+	if path, err := datadir.Unmounted(rec.Volume.Mounts.Paths()); err != nil || path != "" {
+		return MountChange{Missing: path}, err
+	}
+	return ChangeSince(last)
 }

@@ -26,6 +26,8 @@ const (
 var (
 	DataNotMounted = situation("DataNotMounted", "AwaitMount", noStart, "etcd's data on {this node} is behind {file}, which is not mounted",
 		decide("Mount {file} on {this node}. If you have moved etcd's data on purpose, follow the steps in", explain+"AwaitMount"))
+	DataHidden = DataNotMounted.or("a new mount at {file} hides etcd's data on {this node}",
+		decide("Unmount {file} on {this node}. If it is busy, or you have replaced the disk on purpose, follow the steps in", explain+"AwaitMount"))
 	WrongEtcd = NodeCannotUseData.because("WrongEtcd", "{text}, so the agent keeps it stopped",
 		decide("Correct etcd's unit on {this node}, so that etcd gets quorumd's settings and data directory. Then allow the next start with the steps in", explain+"WrongEtcd"))
 	NoRecovery     = NodeCannotUseData.or("no recovery begins"+verdict, Correct)
@@ -50,6 +52,7 @@ const (
 	// These are details of a verdict.
 	VolumeNotMounted say.Phrase = "etcd's data is on {name}, which is not mounted: mount it; if the volume is lost, run: " + explain + "AwaitMount"
 	NotMounted       say.Phrase = "etcd's data is behind {file}, which is not mounted: mount it; if you have moved the data on purpose, run: " + explain + "AwaitMount"
+	MountedOver      say.Phrase = "a new mount at {file} hides etcd's data: unmount it; if you have replaced the disk on purpose, run: " + explain + "AwaitMount"
 	// UnknownFiles takes the place of the path of etcd's files.
 	UnknownFiles = "the directory member out of etcd's data directory"
 )

@@ -63,6 +63,8 @@ func (a *Adviser) dataFault(s model.Summary) model.Fault {
 	switch start, recovery := a.View.Outcomes[model.StartEtcd{}.Key()], a.Election().Recovery; {
 	case a.WrongStart() != nil:
 		return blocks(problem.WrongEtcd, a.WrongStartText())
+	case a.DataHidden():
+		return blocks(problem.DataHidden, say.File(a.View.Data.Value.Hidden))
 	case a.Unmounted():
 		return blocks(problem.DataNotMounted, say.File(a.View.Data.Value.Unmounted))
 	case recovery.Fails && a.CanRecover():

@@ -22,6 +22,9 @@ func ownersMember(p *know.Pass) model.Verdict {
 	if p.View.Record.Instance != p.View.Self.Instance {
 		return p.FirstRecord()
 	}
+	if p.Unmounted() {
+		return model.Verdict{Reason: model.AwaitMount, Detail: p.NotMounted()}
+	}
 	if why, blocked := whyUnclear(p); blocked {
 		return why
 	}

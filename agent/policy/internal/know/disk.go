@@ -6,8 +6,11 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// Unmounted reports whether a saved mount of this node's member is missing.
-func (p *Pass) Unmounted() bool { return p.View.Data.Value.Unmounted != "" }
+// Unmounted reports whether a saved mount of this node's member is missing, or a new one hides its data.
+func (p *Pass) Unmounted() bool { return p.View.Data.Value.Unmounted != "" || p.DataHidden() }
+
+// DataHidden reports whether a new mount hides the data of this node's member.
+func (p *Pass) DataHidden() bool { return p.View.Data.Value.Hidden != "" }
 
 // VolumeReplaced returns [model.Record.Replaced] for the current facts.
 func (p *Pass) VolumeReplaced() bool { return p.Record().Replaced(p.View.Data.Value) }

@@ -204,6 +204,8 @@ func (p *Pass) WrongStartText() say.Text {
 // CannotStartAgain returns why etcd would not start after a stop or a restart, or nothing if it would.
 func (p *Pass) CannotStartAgain() say.Text {
 	switch {
+	case p.DataHidden():
+		return say.Detailf("etcd would not start again, because a new mount at %s hides its data", p.View.Data.Value.Hidden)
 	case p.Unmounted():
 		return say.Detailf("etcd would not start again, because %s is not mounted", p.View.Data.Value.Unmounted)
 	case p.WrongStart() != nil:

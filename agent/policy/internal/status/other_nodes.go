@@ -121,6 +121,15 @@ func faultCause(a *adviser) cause {
 	return c
 }
 
+// mountCause is never ok, because an etcd that still serves is about to end, or has started without its data.
+func mountCause(a *adviser) cause {
+	c := faultCause(a)
+	if c.state == model.ClusterOK {
+		c.state = model.ClusterDegraded
+	}
+	return c
+}
+
 func reported(by model.InstanceID, text say.Text) say.Text {
 	return problem.Reports.With(say.Node(by), text.From(string(by)))
 }

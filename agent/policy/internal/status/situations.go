@@ -70,7 +70,7 @@ var situations = []Situation{
 	signs(problem.ClockWrong),
 
 	// A node publishes its fault, or its opinion.
-	{problem.DataNotMounted, faultOf(model.AwaitMount), faultCause, faultStep},
+	{problem.DataNotMounted, faultOf(model.AwaitMount), mountCause, faultStep},
 	{problem.UnitKeepsFailing, faultOf(model.WarnEtcdFailing, model.WarnEtcdImageFailing, model.StartingEtcd), faultCause, faultStep},
 	{problem.CertificateUnusable, faultOf(model.WarnCertificateRejected, model.WarnCertificateInvalid, model.WarnCertificateExpiring), faultCause, faultStep},
 	{problem.ArchiveFails, faultOf(model.WarnActionFailing), faultCause, faultStep},
