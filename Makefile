@@ -147,8 +147,8 @@ ELSEWHERE := Suite.+|Moto.*|CloudInitSchema|TemplateByLint
 test_packages = $(TEST) -vet=off $(lanes) -timeout $(TIMEOUT) $(or $(only),-skip '^Test($(ELSEWHERE))$$') $(or $(PACKAGES),./...)
 
 # These tests allocate much and keep little, so they collect garbage less often. The limit is for the compiler.
-test test-all race etcd-versions lock-histories e2e faults restores: export GOGC = 400
-test test-all race etcd-versions lock-histories e2e faults restores: export GOMEMLIMIT = 1500MiB
+test test-all race etcd-versions lock-histories e2e faults restores histories: export GOGC = 400
+test test-all race etcd-versions lock-histories e2e faults restores histories: export GOMEMLIMIT = 1500MiB
 
 # The short run (test/kit/long). A test that RUN names runs whole, because it would otherwise be skipped silently.
 test: etcd
@@ -275,6 +275,12 @@ faults: bin/quorumd etcds
 RESTORES ?= 10
 restores: etcd
 	$(TEST) $(TAGS),faults -vet=off -count=1 -parallel 64 -timeout 90m -v $(only) ./test/restores -seeds $(RESTORES) $(FLAGS)
+
+# Compares quorumd backup history with the clients' record after random events, with HISTORIES seeds. It needs no root.
+.PHONY: histories
+HISTORIES ?= 12
+histories: etcd
+	$(TEST) $(TAGS),faults -vet=off -count=1 -parallel 64 -timeout 90m -v $(only) ./test/histories -seeds $(HISTORIES) $(FLAGS)
 
 # Cuts the power of nodes in QEMU. The first run installs QEMU from Debian, which needs root.
 .PHONY: power

@@ -9,6 +9,7 @@
 //	test/e2e/staticpods         a program for these hosts that stands in for the kubelet
 //	test/e2e/updateengine       a program for these hosts that imitates Flatcar's update_engine
 //	test/restores               quorumd restore, with an operator who interrupts, repeats and answers late
+//	test/histories              quorumd backup history and its undo, after elections, recoveries and other events
 //	test/advicecoverage         test/e2e runs each command that quorumd status can advise
 //	test/gateway                what etcd's HTTP gateway serves without a login, with real agents
 //	test/leave                  one leave with real agents, for make test

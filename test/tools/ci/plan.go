@@ -80,6 +80,7 @@ func gatePlan() plan {
 				{name: "e2e", vars: []string{"PACKAGES=./test/e2e", gateHosts}},
 				{name: "faults", vars: []string{"RUN=^Test(Faults|Judge|Probe|KillsAtEachAction)$$", "FLAGS=-core"}},
 				{name: "restores", vars: []string{"RUN=^Test(Seeds|Interrupted|SecondRestore)$$", "RESTORES=2"}},
+				{name: "histories", vars: []string{"HISTORIES=1"}},
 				{name: "lab", target: "e2e", vars: []string{"PACKAGES=./test/world/systemdlab ./cloud-config"}},
 			},
 		},
@@ -95,7 +96,7 @@ func checkPlan() plan {
 		phases: [][]part{
 			// Linux shares the processors among sessions. All fleets of faults are one session, but each
 			// service on a host of e2e has its own. So busy hosts would starve these fleets.
-			{{name: "faults"}, {name: "upgrade"}, {name: "restores"}},
+			{{name: "faults"}, {name: "upgrade"}, {name: "restores"}, {name: "histories"}},
 			{{name: "arm64-check"}}, // emulated agents need several times the processor time
 			{{name: "e2e"}, {name: "demo"}, {name: "try-check"}, {name: "emulator-check"}},
 			{{name: "race"}, {name: "etcd-versions"}, histories,
@@ -127,6 +128,7 @@ func sweepPlan(from int64, n int) plan {
 			{{name: "lock-histories", vars: []string{seed}}},
 			{{name: "faults", vars: []string{seed, "RUN=TestFaults/matrix/^(random_faults|agents_killed)", "FLAGS=-more 3"}}},
 			{{name: "restores", vars: []string{seed, "RUN=TestSeeds", "RESTORES=50"}}},
+			{{name: "histories", vars: []string{seed, "HISTORIES=50"}}},
 			{simulate(from, n, n)},
 		},
 	}

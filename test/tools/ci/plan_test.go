@@ -39,10 +39,10 @@ func TestPlans(t *testing.T) {
 		plan      plan
 		want, not []string
 	}{
-		{gatePlan(), []string{" ./... -short", " ./agent/sim \n", " vet ./...", "staticcheck -tags=grpcnotrace,e2e,faults,", " -core", "restores -seeds 2 "}, []string{"test/fuzz", sim}},
-		{checkPlan(), []string{sim + "-seeds 200 -from 10 -static-seeds 40", "./test/faults", "./test/e2e", "-run TestUpgrade", " -race ", "restores -seeds 10 "}, []string{"test/fuzz", " -core", ",power -count"}},
+		{gatePlan(), []string{" ./... -short", " ./agent/sim \n", " vet ./...", "staticcheck -tags=grpcnotrace,e2e,faults,", " -core", "restores -seeds 2 ", "histories -seeds 1 "}, []string{"test/fuzz", sim}},
+		{checkPlan(), []string{sim + "-seeds 200 -from 10 -static-seeds 40", "./test/faults", "./test/e2e", "-run TestUpgrade", " -race ", "restores -seeds 10 ", "histories -seeds 12 "}, []string{"test/fuzz", " -core", ",power -count"}},
 		{systemsPlan(), []string{"test/terraform", "test/power", "test/machine", "TestSystems", "TestClients", "TestMinIO", "Package|", ",robustness"}, nil},
-		{sweepPlan(7, 5), []string{sim + "-seeds 5 -from 7 -static-seeds 5", "test/fuzz", " -more 3", "restores -seeds 50 "}, nil},
+		{sweepPlan(7, 5), []string{sim + "-seeds 5 -from 7 -static-seeds 5", "test/fuzz", " -more 3", "restores -seeds 50 ", "histories -seeds 50 "}, nil},
 	} {
 		got := commands(t, c.plan)
 		for _, text := range slices.Concat(c.want, c.not) {

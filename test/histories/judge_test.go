@@ -1,0 +1,157 @@
+//go:build faults && linux
+
+package histories
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/sleep"
+	"github.com/quorumd/quorumd/test/kit/result"
+)
+
+// excuse is a period whose writes a store may lack, because of what the test has done.
+type excuse struct {
+	store    string
+	from, to time.Time
+}
+
+func (l *lab) excuse(h host, from, to time.Time) {
+	l.note("the store of %s may lack the writes from %s to %s", h.ID, clock(from), clock(to))
+	l.excuses = append(l.excuses, excuse{l.storeURL(h), from, to})
+}
+
+func (l *lab) isExcused(h host, meets func(from, to time.Time) bool) bool {
+	return slices.ContainsFunc(l.excuses, func(e excuse) bool { return e.store == l.storeURL(h) && meets(e.from, e.to) })
+}
+
+func (w write) overlaps(from, to time.Time) bool { return w.ended.After(from) && w.began.Before(to) }
+
+const probeKey = prefix + "probe"
+
+// logBegins is how soon the log of a new history or of a new store must work after the members are healthy.
+const logBegins = time.Minute
+
+// awaitLogs waits until the store of each host shows a new write, and excuses the period up to that write.
+func (l *lab) awaitLogs(from time.Time, hosts ...host) {
+	healthy := time.Now()
+	for _, h := range l.onePerStore(hosts) {
+		for {
+			probe := l.write(l.clients.newValue(probeKey))[0]
+			a, err := l.history(h, probeKey)
+			if slices.Contains(a.changes, probe.version) {
+				l.excuse(h, from, probe.ended)
+				break
+			}
+			if probe.began.Sub(healthy) > logBegins {
+				l.must(result.During(healthy, time.Now(), cmp.Or(err, fmt.Errorf("the members are healthy, but a node shows no new write: %s", a))))
+			}
+			sleep.For(l.t.Context(), 2*time.Second)
+		}
+	}
+}
+
+func (l *lab) onePerStore(hosts []host) []host {
+	if l.store == shared {
+		return hosts[:1]
+	}
+	return hosts
+}
+
+// history is the life of a cluster between two breaks.
+type history struct {
+	cluster model.ClusterID
+	breaks  int
+}
+
+func (l *lab) historyAt(c model.ClusterID, t time.Time) history {
+	breaks, _ := slices.BinarySearchFunc(l.breaks, t, time.Time.Compare)
+	return history{c, breaks}
+}
+
+// judgeAll compares the answer of each node with the record.
+func (l *lab) judgeAll() (all []answer) {
+	began := time.Now()
+	for _, h := range l.fleet.Hosts() {
+		due := l.clients.acknowledged()
+		a, err := l.history(h, prefix+"*")
+		l.must(err)
+		missing := a.lacks(due)
+		// On an overloaded machine, an upload can take longer than the command waits.
+		needless := result.During(l.stored, time.Now(), l.checkExcused(a, due, missing))
+		if err := errors.Join(a.checkWritten(l.clients.sent()), a.checkNamed(missing), needless); err != nil {
+			l.must(fmt.Errorf("%w\n%s", err, a))
+		}
+		l.counts.add("~ answers judged", 1)
+		l.counts.add("~ writes shown", len(due)-len(missing))
+		l.counts.add("~ writes in named gaps", len(missing))
+		all = append(all, a)
+	}
+	l.stored = began
+	return all
+}
+
+// lacks returns the writes that have no row.
+func (a answer) lacks(writes []write) []write {
+	rows := map[version]int{}
+	for _, v := range a.changes {
+		rows[v]++
+	}
+	return slices.DeleteFunc(slices.Clone(writes), func(w write) bool { return rows[w.version] > 0 })
+}
+
+// checkWritten returns an error if a row is no write, or repeats one. A request without a response can have any revision.
+func (a answer) checkWritten(sent []write) error {
+	left, known := map[version]int{}, map[change]bool{}
+	for _, w := range sent {
+		left[w.version]++
+		known[w.change] = true
+	}
+	invented := slices.DeleteFunc(slices.Clone(a.existed), func(v version) bool { return known[v.change] })
+	for _, v := range a.changes {
+		switch unanswered := (version{change: v.change}); {
+		case left[v] > 0:
+			left[v]--
+		case left[unanswered] > 0:
+			left[unanswered]--
+		default:
+			invented = append(invented, v)
+		}
+	}
+	return none(invented, "rows were not written, or appear twice")
+}
+
+// checkNamed returns an error unless each missing write is in a gap.
+func (a answer) checkNamed(missing []write) error {
+	return none(slices.DeleteFunc(slices.Clone(missing), func(w write) bool {
+		return slices.ContainsFunc(a.gaps, func(g gap) bool { return g.contains(w) })
+	}), "writes are neither shown nor in a gap")
+}
+
+// checkExcused returns an error if an answer lacks, or says that it lacks, a time in which the members were healthy.
+func (l *lab) checkExcused(a answer, due, missing []write) error {
+	isExcused := func(w write) bool { return l.isExcused(a.host, w.overlaps) }
+	err := none(slices.DeleteFunc(slices.Clone(missing), isExcused), "writes are missing although the members were healthy")
+	for _, g := range a.gaps {
+		named := slices.DeleteFunc(slices.Clone(due), func(w write) bool {
+			isInside := w.began.After(g.from) && (g.until.IsZero() || w.ended.Before(g.until))
+			isOfOtherHistory := l.historyAt(w.cluster, w.ended) != l.historyAt(g.cluster, cmp.Or(g.from, g.until))
+			return !g.hasRevision(w) || !isInside || isOfOtherHistory || isExcused(w)
+		})
+		err = errors.Join(err, none(named, "writes of healthy members are in the gap "+g.text),
+			unless(l.isExcused(a.host, g.overlaps), "the members were healthy during the gap %s", g.text))
+	}
+	return err
+}
+
+// none returns an error unless a list is empty.
+func none[T fmt.Stringer](found []T, problem string) error {
+	if len(found) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%d %s; the first is %s, and the last is %s", len(found), problem, found[0], found[len(found)-1])
+}
