@@ -50,8 +50,6 @@ type lab struct {
 	fleet   *processhosts.Fleet
 	clients *clients
 	counts  *tally
-	// bucket is the URL of the shared store.
-	bucket  string
 	excuses []excuse
 	// breaks are the times at which the data went back under the same id.
 	breaks []time.Time
@@ -67,8 +65,7 @@ func newLab(t *testing.T, s setup, bin processhosts.Binaries, s3 string, counts 
 	t.Cleanup(done)
 	logs, err := os.MkdirTemp("", "histories-")
 	l.must(err)
-	l.bucket = "s3://" + s3proc.Bucket + "/" + filepath.Base(logs)
-	env := []string{"AWS_ENDPOINT_URL_S3=" + s3}
+	env := []string{"AWS_ENDPOINT_URL_S3=" + s3, "QUORUMD_BACKUP_LOG_EVERY=2s"}
 	if s.platform != aws {
 		for _, name := range []string{"AWS_REGION", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"} {
 			env = append(env, name+"="+os.Getenv(name)) // s3proc has set them
@@ -77,7 +74,11 @@ func newLab(t *testing.T, s setup, bin processhosts.Binaries, s3 string, counts 
 	if s.platform == single {
 		env = append(env, "QUORUMD_ETCD_UNIT=none")
 	}
-	l.fleet, err = processhosts.New(processhosts.Config{Binaries: bin, Logs: logs, Hook: patience, AgentEnv: env, Provision: l.provision})
+	cfg := processhosts.Config{Binaries: bin, Logs: logs, Hook: patience, AgentEnv: env, Backups: true, LocalStores: s.store == local}
+	if s.store == shared {
+		cfg.BackupURL = "s3://" + s3proc.Bucket + "/" + filepath.Base(logs)
+	}
+	l.fleet, err = processhosts.New(cfg)
 	l.must(err)
 	l.clients = newClients(l.fleet)
 	t.Cleanup(l.close)
@@ -90,19 +91,11 @@ func newLab(t *testing.T, s setup, bin processhosts.Binaries, s3 string, counts 
 	return l
 }
 
-func storeDir(h host) string { return filepath.Join(h.Dir, "backups") }
-
 func (l *lab) storeURL(h host) string {
 	if l.store == shared {
-		return l.bucket
+		return l.fleet.BackupURL()
 	}
-	return "file://" + storeDir(h)
-}
-
-func (l *lab) provision(h host, _ string) error {
-	text, err := os.ReadFile(h.ConfigFile())
-	text = fmt.Appendf(text, "backup: {url: %q, log: {every: 2s}}\n", l.storeURL(h))
-	return errors.Join(err, os.Mkdir(storeDir(h), 0o700), os.WriteFile(h.ConfigFile(), text, 0o600))
+	return "file://" + h.BackupDir()
 }
 
 func (l *lab) size() int {
