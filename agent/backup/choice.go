@@ -15,18 +15,28 @@ import (
 // two with the same data, it prefers a confirmed one. If there is no snapshot, the Name of the result
 // is empty.
 //
-// If a snapshot with a lower revision was made later, the Index of the result is 0. The cluster was
-// then possibly created again by hand with the same id, so its indexes cannot be compared.
+// Only the last history that has a snapshot counts. If a break has ended it, the Index of the result is 0,
+// because it cannot be compared with that of a member.
 func (s *Store) Newest(ctx context.Context, cluster model.ClusterID) (Snapshot, error) {
-	found, err := s.filesOf(ctx, cluster)
+	found, all, err := s.filesAndBreaks(ctx, cluster)
 	if err != nil {
 		return Snapshot{}, err
 	}
-	newest, err := s.newestOf(ctx, found)
-	return s.preferConfirmed(ctx, found, newest), err
+	newest, err := s.newestAcross(ctx, found, all)
+	return s.preferConfirmed(ctx, all.currentFiles(found), newest), err
 }
 
-// newestOf is like Newest, for the files of one cluster. It does not look for a confirmed snapshot.
+// newestAcross is like Newest, for the files of one cluster. It does not look for a confirmed snapshot.
+func (s *Store) newestAcross(ctx context.Context, found []file, all breaks) (Snapshot, error) {
+	newest, err := s.newestOf(ctx, all.currentFiles(found))
+	for n := len(all) - 1; n >= 0 && err == nil && newest.Name == ""; n-- {
+		newest, err = s.newestOf(ctx, all.filesIn(n, found))
+		newest.Index, newest.Final = 0, false
+	}
+	return newest, err
+}
+
+// newestOf returns the good snapshot with the most writes among the files of one history.
 func (s *Store) newestOf(ctx context.Context, found []file) (Snapshot, error) {
 	found, err := s.withoutOlderLogs(ctx, found)
 	if err != nil {
@@ -35,9 +45,6 @@ func (s *Store) newestOf(ctx context.Context, found []file) (Snapshot, error) {
 	newest, passed, err := s.firstUnmarked(ctx, found, s.byWrites(ctx, found), nil)
 	if err != nil || newest.Name == "" {
 		return Snapshot{}, err
-	}
-	if s.wentBack(ctx, found, newest) {
-		newest.Index = 0
 	}
 	// etcd has run again if there is a newer snapshot. A member with wrong data can have had too many
 	// revisions, so only its index shows that it is older.
@@ -121,16 +128,6 @@ func (s *Store) withoutOlderLogs(ctx context.Context, found []file) ([]file, err
 	return slices.DeleteFunc(slices.Clone(found), func(f file) bool { return compared[f.name] && f.name != best.Name+manifestSuffix }), nil
 }
 
-// wentBack reports whether the last snapshot without a mark possibly began after the first one, but has a
-// lower revision. Two uploads can overlap, so it is not enough that the snapshot was stored later. A
-// stopped member can have old data.
-func (s *Store) wentBack(ctx context.Context, found []file, first Snapshot) bool {
-	byTime := completeSnapshots(found, true)
-	later := byTime[:slices.Index(byTime, first.Name)]
-	second, _, err := s.firstUnmarked(ctx, found, slices.All(later), nil)
-	return err != nil || second.Name != "" && second.Term == 0 && max(second.Revision, 1) < first.Revision && !second.Time.Before(first.Time)
-}
-
 // Latest is the end of a cluster's series of snapshots. A snapshot that does not exist has no Name.
 type Latest struct {
 	// Good is the snapshot with the most writes that has no mark.
@@ -140,10 +137,10 @@ type Latest struct {
 	Marked []Snapshot
 }
 
-// Latest returns the newest snapshots of a cluster. It also counts the marks that follow from the findings,
-// which the store possibly lacks so far.
+// Latest returns the newest snapshots of a cluster since its last break. It also counts the marks that follow from
+// the findings, which the store possibly lacks so far.
 func (s *Store) Latest(ctx context.Context, cluster model.ClusterID, known model.Findings) (l Latest, err error) {
-	found, err := s.filesOf(ctx, cluster)
+	found, err := s.currentFilesOf(ctx, cluster)
 	if err != nil {
 		return l, err
 	}
@@ -162,7 +159,7 @@ func (s *Store) Latest(ctx context.Context, cluster model.ClusterID, known model
 // NewestConfirmed returns the confirmed snapshot of a cluster that has the most writes. If there is none,
 // the Name of the result is empty.
 func (s *Store) NewestConfirmed(ctx context.Context, cluster model.ClusterID) (Snapshot, error) {
-	found, err := s.filesOf(ctx, cluster)
+	found, err := s.currentFilesOf(ctx, cluster)
 	if err != nil {
 		return Snapshot{}, err
 	}

@@ -266,11 +266,19 @@ func (s *Store) readCluster(ctx context.Context, id model.ClusterID, files []fil
 			c.LastBackup = f.changed
 		}
 	}
-	newest, err := s.newestOf(ctx, files)
+	all, err := s.breaksAmong(ctx, id, files)
+	if damaged("the history of cluster "+id.String(), err); err != nil {
+		return c, chosen
+	}
+	for _, b := range all {
+		c.Revision = model.HigherRevision(c.Revision, b.Before.Revision)
+	}
+	c.Break = model.OldestUnsettled(all.forModel())
+	newest, err := s.newestAcross(ctx, files, all)
 	damaged("the newest backup of cluster "+id.String(), err)
 	if err == nil && newest.Name != "" {
 		// Prefer the time in the description, because a copy of the store changes the times of files.
-		chosen = s.preferConfirmed(ctx, files, newest)
+		chosen = s.preferConfirmed(ctx, all.currentFiles(files), newest)
 		c.Backup, c.LastBackup = chosen.Stored(), newest.Time
 	}
 	return c, chosen

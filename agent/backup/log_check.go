@@ -2,9 +2,7 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 
 	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/model"
@@ -76,14 +74,14 @@ func (c *LogCheck) newestBase(ctx context.Context) (_ Snapshot, unread error) {
 	}
 	confirmed, changed, known := confirmedAmong(found), timesOf(found), c.described
 	c.described = map[string]reviewedFile{}
-	for _, name := range c.store.byWrites(ctx, found) {
+	for _, name := range c.store.byWrites(ctx, c.r.allBreaks().filesIn(c.r.History, found)) {
 		f, err := known[name], error(nil)
 		if at := changed[name+manifestSuffix]; f.snapshot.Name == "" || !f.changed.Equal(at) {
 			f.changed = at
 			f.snapshot, err = c.store.description(ctx, name)
 		}
 		switch {
-		case errors.Is(err, fs.ErrNotExist), errors.As(err, new(invalidError)):
+		case isUnusable(err):
 			continue
 		case err != nil:
 			unread = err

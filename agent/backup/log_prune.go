@@ -22,12 +22,14 @@ func (s *Store) PruneLog(ctx context.Context, cluster model.ClusterID, keep time
 	}
 	var end Segment
 	for _, id := range lineage(h, cluster) {
-		newest := true
+		if err := s.saveInferred(ctx, id); err != nil {
+			return deleted, err
+		}
 		for r, err := range s.LogRanges(ctx, id) {
 			if err != nil {
 				return deleted, err
 			}
-			if id == cluster && newest {
+			if id == cluster && end.First == 0 {
 				end = r.End
 			}
 			if end.First == 0 || h[id].Damaged != "" {
@@ -35,12 +37,12 @@ func (s *Store) PruneLog(ctx context.Context, cluster model.ClusterID, keep time
 			}
 			// The clocks of this node, of the uploader and of the store must all show that a file is old.
 			before := model.FirstOf(model.FirstOf(now, end.Last.Time), end.file.changed).Add(-keep)
-			needed, err := s.firstNeeded(ctx, r, before, newest || r.ForRules().Covers(h[id].Backup.Taken))
+			needed, err := s.firstNeeded(ctx, r, before, r.last || r.ForRules().Covers(r.newestTaken(h[id])))
 			if err != nil {
 				return deleted, err
 			}
 			n, err := s.deleteBefore(ctx, r, needed, func() bool { return false })
-			if deleted, newest = deleted+n, false; err != nil {
+			if deleted += n; err != nil {
 				return deleted, err
 			}
 		}
@@ -91,7 +93,7 @@ func (s *Store) keepBases(ctx context.Context, cluster model.ClusterID, backups 
 		var day time.Time
 		for _, e := range backups {
 			next := e.taken.Truncate(24 * time.Hour)
-			if next.Equal(day) || e.apart || e.marked {
+			if next.Equal(day) || e.apart || e.marked || !r.SharesHistory(e.Name) {
 				continue
 			}
 			if !r.ForRules().IsBase(backuprules.Backup{Time: e.taken, Index: s.indexOf(ctx, e.Name)}) {

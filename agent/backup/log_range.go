@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"iter"
 	"path"
 	"slices"
@@ -31,7 +30,13 @@ type LogRange struct {
 	Start, End Segment
 	// Mark is the last mark, or zero. No replay can confirm the entries after it.
 	Mark model.LogPoint
+	// History is the number of the cluster's breaks before the range.
+	History int
 
+	// breaks is nil if the cluster has none. It is a pointer, so that ranges can be compared.
+	breaks *breaks
+	// last reports whether no later range has the same history.
+	last   bool
 	number int
 	// replaced is when the next range began, or zero.
 	replaced time.Time
@@ -42,7 +47,31 @@ func (r LogRange) dir() string { return logDir + r.Cluster.String() + "/" + r.Na
 // Next returns the range that begins after r, which can be zero.
 func (r LogRange) Next(cluster model.ClusterID, now time.Time) LogRange {
 	now = now.UTC().Truncate(time.Millisecond)
-	return LogRange{Cluster: cluster, Name: fmt.Sprintf("%06d-%s", r.number+1, now.Format(logTime)), Began: now, number: r.number + 1}
+	return LogRange{Cluster: cluster, Name: fmt.Sprintf("%06d-%s", r.number+1, now.Format(logTime)), Began: now, number: r.number + 1,
+		History: len(r.allBreaks()), breaks: r.breaks}
+}
+
+func (r LogRange) allBreaks() breaks {
+	if r.breaks == nil {
+		return nil
+	}
+	return *r.breaks
+}
+
+// Ended reports whether a break has ended the history of the range.
+func (r LogRange) Ended() bool { return r.History < len(r.allBreaks()) }
+
+// SharesHistory reports whether no break lies between the range and the snapshot with this name.
+func (r LogRange) SharesHistory(snapshot string) bool {
+	return r.allBreaks().historyOfSnapshot(snapshot) == r.History
+}
+
+// newestTaken returns the time of the newest good snapshot in the history of the range.
+func (r LogRange) newestTaken(c model.StoredCluster) time.Time {
+	if r.Ended() {
+		return r.allBreaks()[r.History].Taken
+	}
+	return c.Backup.Taken
 }
 
 // Follows reports whether r began after another range of its cluster.
@@ -50,7 +79,7 @@ func (r LogRange) Follows(other LogRange) bool { return r.Name > other.Name }
 
 // ForRules returns what decides whether a range is continued, and which snapshots belong to it.
 func (r LogRange) ForRules() backuprules.Range {
-	return backuprules.Range{Began: r.Began, Replaced: r.replaced, First: r.Start.First, End: r.End.Last, Mark: r.Mark}
+	return backuprules.Range{Began: r.Began, Replaced: r.replaced, First: r.Start.First, End: r.End.Last, Mark: r.Mark, Ended: r.Ended()}
 }
 
 // LogClusters returns the clusters of which the store has a log.
@@ -77,11 +106,13 @@ func (s *Store) sortedChildren(ctx context.Context, dir string) ([]file, error) 
 // notices a segment that was deleted in between. After an error, the sequence ends.
 func (s *Store) LogRanges(ctx context.Context, cluster model.ClusterID) iter.Seq2[LogRange, error] {
 	return func(yield func(LogRange, error) bool) {
-		for r, err := range s.rangeEnds(ctx, cluster) {
-			if err == nil {
-				err = s.walk(ctx, r, 0, few, func(g Segment) bool { r.Start = g; return false })
-			}
-			if err != nil {
+		ranges, err := s.rangeEnds(ctx, cluster)
+		if err != nil {
+			yield(LogRange{}, err)
+			return
+		}
+		for _, r := range ranges {
+			if err := s.walk(ctx, r, 0, few, func(g Segment) bool { r.Start = g; return false }); err != nil {
 				yield(LogRange{}, err)
 				return
 			}
@@ -93,16 +124,45 @@ func (s *Store) LogRanges(ctx context.Context, cluster model.ClusterID) iter.Seq
 }
 
 // NewestRange returns the first result of LogRanges without its Start, or zero. To find the start, a server with
-// versioning must pass over all deleted segments.
+// versioning must pass over all deleted segments. Only recorded breaks count.
 func (s *Store) NewestRange(ctx context.Context, cluster model.ClusterID) (LogRange, error) {
-	for r, err := range s.rangeEnds(ctx, cluster) {
-		return r, err
+	for r, err := range s.rangeDirs(ctx, cluster) {
+		if err != nil {
+			return r, err
+		}
+		all, err := s.recordedBreaksOf(ctx, cluster)
+		return all.place([]LogRange{r})[0], err
 	}
 	return LogRange{}, nil
 }
 
-// rangeEnds is like LogRanges, but does not set Start.
-func (s *Store) rangeEnds(ctx context.Context, cluster model.ClusterID) iter.Seq2[LogRange, error] {
+// rangeEnds returns the ranges of LogRanges without their Start.
+func (s *Store) rangeEnds(ctx context.Context, cluster model.ClusterID) ([]LogRange, error) {
+	if _, inferred := s.inferred.get(cluster); !inferred {
+		whole, all, err := s.freshBreaks(ctx, cluster)
+		return all.place(whole.ranges), err
+	}
+	ranges, err := collect(s.rangeDirs(ctx, cluster))
+	if len(ranges) == 0 {
+		return nil, err
+	}
+	all, err := s.breaksOf(ctx, cluster)
+	return all.place(ranges), err
+}
+
+// collect returns all ranges of a sequence, or its error.
+func collect(ranges iter.Seq2[LogRange, error]) (all []LogRange, _ error) {
+	for r, err := range ranges {
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, r)
+	}
+	return all, nil
+}
+
+// rangeDirs is like rangeEnds, but knows no breaks.
+func (s *Store) rangeDirs(ctx context.Context, cluster model.ClusterID) iter.Seq2[LogRange, error] {
 	return func(yield func(LogRange, error) bool) {
 		dir := logDir + cluster.String() + "/"
 		dirs, err := s.sortedChildren(ctx, dir)
@@ -256,66 +316,3 @@ func (s *Store) ReadLog(ctx context.Context, r LogRange, next uint64, visit func
 	}
 	return cmp.Or(failure, fmt.Errorf("%w: no segment has entry %d", ErrLogDamaged, next))
 }
-
-// Bases returns the snapshots with which a replay of a range can begin, the oldest first, or backward. If
-// upTo is not 0, it leaves out those with a higher revision. It skips a description that is invalid.
-// After an error, the sequence ends.
-func (s *Store) Bases(ctx context.Context, r LogRange, upTo int64, backward bool) iter.Seq2[Snapshot, error] {
-	return func(yield func(Snapshot, error) bool) {
-		found, err := s.files.list(ctx, regularDir+r.Cluster.String()+"/")
-		var first int64 // the revision of the first mark
-		if err == nil {
-			err = s.walk(ctx, r, r.Start.Last.Index, few, func(g Segment) bool { first = g.Last.Revision; return first == 0 })
-		}
-		if err != nil {
-			yield(Snapshot{}, fmt.Errorf("list snapshots: %w", err))
-			return
-		}
-		names, confirmed := completeSnapshots(found, false), confirmedAmong(found)
-		// Only the last few snapshots before the first mark can reach the log. The store can have thousands.
-		if i := slices.IndexFunc(names, func(name string) bool { return revisionInName(name) < first }); i >= 0 {
-			names = names[:min(len(names), i+parallelReads)]
-		}
-		if !backward {
-			slices.Reverse(names)
-		}
-		for _, name := range names {
-			if upTo != 0 && revisionInName(name) > upTo {
-				continue
-			}
-			b, err := s.listed(ctx, name, confirmed)
-			unusable := errors.Is(err, fs.ErrNotExist) || errors.As(err, new(invalidError))
-			if unusable || err == nil && !r.ForRules().IsBase(b.ForRules()) {
-				continue
-			}
-			if !yield(b, err) || err != nil {
-				return
-			}
-		}
-	}
-}
-
-// OldestBase returns the first result of Bases. Its Name is empty if there is none.
-func (s *Store) OldestBase(ctx context.Context, r LogRange) (Snapshot, error) {
-	for b, err := range s.Bases(ctx, r, 0, false) {
-		return b, err
-	}
-	return Snapshot{}, nil
-}
-
-// LogAfter returns the range that has the most entries after a snapshot. Its Name is empty if no range
-// has a later mark.
-func (s *Store) LogAfter(ctx context.Context, b Snapshot) (best LogRange, err error) {
-	for r, err := range s.LogRanges(ctx, b.Cluster) {
-		if err != nil {
-			return LogRange{}, err
-		}
-		if r.ForRules().Extends(b.ForRules(), best.ForRules()) {
-			best = r
-		}
-	}
-	return best, nil
-}
-
-// Lacks reports whether an entry of the log is later than the description of the snapshot.
-func (s Snapshot) Lacks(p model.LogPoint) bool { return s.ForRules().Lacks(p) }

@@ -60,13 +60,13 @@ func (s *Store) sortByIndex(ctx context.Context, names []string) {
 // indexOf returns the raft index of a snapshot, or 0 if it is unknown. The index never changes, so
 // indexOf reads it only once. An idle cluster adds a snapshot with the same revision each day.
 func (s *Store) indexOf(ctx context.Context, name string) uint64 {
-	if index, found := s.indexes.Load(name); found {
-		return index.(uint64)
+	if index, found := s.indexes.get(name); found {
+		return index
 	}
 	info, err := s.description(ctx, name)
 	if err != nil {
 		return 0
 	}
-	s.indexes.Store(name, info.Index)
+	s.indexes.set(name, info.Index)
 	return info.Index
 }

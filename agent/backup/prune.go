@@ -52,10 +52,17 @@ func (s *Store) Plan(ctx context.Context, cluster model.ClusterID, r Retention, 
 	case own.Damaged != "":
 		return nil, fmt.Errorf("no backup is deleted, because %s", own.Damaged)
 	}
-	confirmed := s.newestConfirmed(ctx, files[cluster])
 	var plan Plan
 	for _, id := range lineage(h, cluster) {
-		backups, err := s.entriesOf(ctx, files[id])
+		all, err := s.breaksAmong(ctx, id, files[id])
+		if err != nil {
+			return nil, err
+		}
+		confirmed := ""
+		if id == cluster {
+			confirmed = s.newestConfirmed(ctx, all.currentFiles(files[id]))
+		}
+		backups, err := s.entriesAcross(ctx, files[id], all)
 		if err != nil {
 			return nil, err
 		}
@@ -120,7 +127,24 @@ func placeOf(arn string) string {
 // dataSuffixes are the suffixes of a backup's files, except for its description.
 var dataSuffixes = []string{compressedSuffix, dataSuffix, confirmedSuffix}
 
-// entriesOf returns the regular backups among the files of one cluster.
+// entriesAcross returns the regular backups among the files of one cluster, and keeps the last one before each break.
+func (s *Store) entriesAcross(ctx context.Context, files []file, all breaks) (entries []*Entry, _ error) {
+	for n := range len(all) + 1 {
+		part, err := s.entriesOf(ctx, all.filesIn(n, files))
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range part {
+			if n < len(all) && e.Name == all[n].Backup {
+				e.Keep = append(e.Keep, KeepBreak)
+			}
+		}
+		entries = append(entries, part...)
+	}
+	return entries, nil
+}
+
+// entriesOf returns the regular backups among the files of one history.
 func (s *Store) entriesOf(ctx context.Context, files []file) ([]*Entry, error) {
 	stored, confirmed := timesOf(files), confirmedAmong(files)
 	var all []*Entry
@@ -163,7 +187,7 @@ func (s *Store) describe(ctx context.Context, e *Entry) {
 		return
 	}
 	e.Time, e.taken, e.marked = info.Time, info.Time, info.Marked()
-	s.indexes.Store(e.Name, info.Index)
+	s.indexes.set(e.Name, info.Index)
 	if info.Final { // an operator has moved it here
 		e.setApart(KeepFinal)
 		return
@@ -218,6 +242,11 @@ func lastStored(files []file, now time.Time) (last time.Time) {
 // the description of a backup before its data, so no listed backup ever lacks its data. After an
 // error, Prune begins no further deletion.
 func (s *Store) Prune(ctx context.Context, p Plan) (int, error) {
+	for _, e := range p.ToDelete() {
+		if err := s.saveInferred(ctx, model.StoredSnapshot{Name: e.Name}.Cluster()); err != nil {
+			return 0, err
+		}
+	}
 	var deleted atomic.Int64
 	g, failed := errgroup.WithContext(ctx)
 	g.SetLimit(parallelReads)

@@ -26,6 +26,8 @@ const (
 	KeepWeekly Keep = "weekly"
 	// KeepNewest is for the good backup with the most writes of its cluster.
 	KeepNewest Keep = "newest of its cluster"
+	// KeepBreak is for the last good backup before the data of its cluster went back.
+	KeepBreak Keep = "last before the data went back"
 	// KeepConfirmed is for the confirmed backup with the most writes.
 	KeepConfirmed Keep = "newest confirmed"
 	// KeepLog is for a backup with which a replay of the stored log begins.

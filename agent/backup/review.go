@@ -60,7 +60,7 @@ func (s *Store) Review(ctx context.Context, e model.Evidence) (r Reviewed, err e
 	}
 	s.reviews.mu.Lock()
 	defer s.reviews.mu.Unlock()
-	found, err := s.filesOf(ctx, e.Cluster)
+	found, err := s.currentFilesOf(ctx, e.Cluster) // the evidence says nothing about the data before a break
 	if err != nil {
 		return r, err
 	}

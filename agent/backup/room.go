@@ -106,23 +106,27 @@ func isTemporary(name string) bool {
 }
 
 // CutLog deletes the oldest segments of a cluster and of its predecessors, whatever their age, until enough
-// returns true. The log after the newest snapshot of each cluster stays, so the store loses no write.
+// returns true. The log after the newest snapshot of each history stays, so the store loses no write.
 func (s *Store) CutLog(ctx context.Context, cluster model.ClusterID, now time.Time, enough func() bool) (deleted int, err error) {
 	h, err := s.History(ctx)
 	if err != nil {
 		return 0, err
 	}
 	for _, id := range slices.Backward(lineage(h, cluster)) {
-		ranges, err := s.rangesOf(ctx, id)
+		if err := s.saveInferred(ctx, id); err != nil {
+			return deleted, err
+		}
+		ranges, err := collect(s.LogRanges(ctx, id))
 		if err != nil {
 			return deleted, err
 		}
 		if h[id].Damaged != "" || h[id].Backup.Name == "" {
 			continue
 		}
-		for i, r := range slices.Backward(ranges) {
+		for _, r := range slices.Backward(ranges) {
 			// The newest snapshot has the writes of a range only if it is later than the range.
-			current := i == 0 || r.ForRules().Covers(h[id].Backup.Taken) || !r.End.Last.Time.Before(h[id].Backup.Taken)
+			taken := r.newestTaken(h[id])
+			current := r.last || r.ForRules().Covers(taken) || !r.End.Last.Time.Before(taken)
 			// A burst of writes can end far after the last mark. The uploads need only the last segment to continue.
 			r.Mark = r.End.Last
 			needed, err := s.firstNeeded(ctx, r, now, current)
@@ -138,22 +142,11 @@ func (s *Store) CutLog(ctx context.Context, cluster model.ClusterID, now time.Ti
 	return deleted, nil
 }
 
-// rangesOf returns the result of LogRanges.
-func (s *Store) rangesOf(ctx context.Context, cluster model.ClusterID) (all []LogRange, err error) {
-	for r, err := range s.LogRanges(ctx, cluster) {
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, r)
-	}
-	return all, nil
-}
-
 // NeedlessAfterSnapshot returns how many bytes of a cluster's log CutLog could delete after a new snapshot.
 // Call it only for a local directory.
 func (s *Store) NeedlessAfterSnapshot(ctx context.Context, cluster model.ClusterID) (bytes int64, err error) {
-	ranges, err := s.rangesOf(ctx, cluster)
-	for i, r := range ranges {
+	ranges, err := collect(s.LogRanges(ctx, cluster))
+	for i, r := range slices.DeleteFunc(ranges, LogRange.Ended) {
 		err := s.walk(ctx, r, 0, many, func(g Segment) bool {
 			if i == 0 && g.Last.Index >= r.End.Last.Index {
 				return false

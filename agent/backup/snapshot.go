@@ -50,6 +50,8 @@ type Snapshot struct {
 	// Confirmed reports whether a later comparison has shown that the member had the data of a majority.
 	// A confirmed snapshot has no mark.
 	Confirmed bool
+	// HistoryChecked reports whether the agent has looked for a break before the upload, and has recorded any.
+	HistoryChecked bool
 }
 
 // Compressed reports whether the store has the snapshot in the format of zstd.
@@ -102,6 +104,8 @@ type manifest struct {
 	// Data is not in the store, which has a file of its own for a confirmation.
 	Data Standing `json:"data,omitempty"`
 
+	HistoryChecked bool `json:"history_checked,omitempty"`
+
 	AuthRevision uint64 `json:"auth_revision,omitempty"`
 	AuthEnabled  bool   `json:"auth_enabled,omitempty"`
 
@@ -126,6 +130,7 @@ func (s Snapshot) manifest() manifest {
 	m := manifest{Version: manifestVersion, Name: s.Name, Cluster: s.Cluster, Revision: s.Revision, Index: s.Index, Term: s.Term,
 		Time: s.Time.UTC(), Size: s.Size, SHA256: s.SHA256, Etcd: s.Etcd, Voters: []voter{}, Final: s.Final}
 	m.Member, m.Corrupt, m.Mark = s.Member, s.Marked(), s.Mark
+	m.HistoryChecked = s.HistoryChecked
 	m.AuthRevision, m.AuthEnabled = s.Users.Revision, s.Users.Enabled
 	if s.Compressed() {
 		m.Version, m.Compression, m.CompressedSize = compressedVersion, compression, s.CompressedSize
@@ -156,6 +161,7 @@ func (s *Snapshot) UnmarshalJSON(data []byte) error {
 	*s = Snapshot{Name: m.Name, Cluster: m.Cluster, Revision: m.Revision, Index: m.Index, Term: m.Term, Time: m.Time,
 		Size: m.Size, SHA256: m.SHA256, CompressedSize: m.CompressedSize, Etcd: m.Etcd, Final: m.Final}
 	s.Member, s.Confirmed = m.Member, m.Data == Confirmed
+	s.HistoryChecked = m.HistoryChecked
 	if m.Corrupt {
 		s.Mark = cmp.Or(m.Mark, MarkAlarm)
 	}

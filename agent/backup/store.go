@@ -67,7 +67,9 @@ type Store struct {
 	reserve   func(context.Context) reserve.Guard // see Options.Reserve
 	hold      atomic.Pointer[os.File]             // see Hold
 	described descriptions
-	indexes   sync.Map // see indexOf
+	indexes   memo[string, uint64] // see indexOf
+	records   memo[string, breakRecord]
+	inferred  memo[model.ClusterID, inference]
 	reviews   reviews
 	// rewrite keeps Withdraw from overwriting a mark. A review holds it for reading, because it changes
 	// each description only once.
@@ -331,6 +333,11 @@ type invalidError struct{ error }
 
 func (e invalidError) Unwrap() error { return e.error }
 
+// isUnusable reports whether the error of a description means that the snapshot is deleted or invalid.
+func isUnusable(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.As(err, new(invalidError))
+}
+
 // description reads the .json file of a snapshot, which does not show a confirmation.
 func (s *Store) description(ctx context.Context, name string) (Snapshot, error) {
 	if !namePattern.MatchString(name) {
@@ -411,14 +418,18 @@ func (s *Store) Claim(ctx context.Context, old model.ClusterID, value []byte) ([
 
 // read returns a small file.
 func (s *Store) read(ctx context.Context, name string) ([]byte, error) {
+	return s.readUpTo(ctx, name, maxManifest)
+}
+
+func (s *Store) readUpTo(ctx context.Context, name string, limit int) ([]byte, error) {
 	r, err := s.files.open(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	defer r.Close() // ignore the error, because the file was only read
-	data, err := io.ReadAll(io.LimitReader(r, maxManifest+1))
-	if err == nil && len(data) > maxManifest {
-		err = fmt.Errorf("the file has more than %d bytes", maxManifest)
+	data, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
+	if err == nil && len(data) > limit {
+		err = fmt.Errorf("the file has more than %d bytes", limit)
 	}
 	return data, err
 }

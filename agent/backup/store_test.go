@@ -69,38 +69,6 @@ func TestSameRevision(t *testing.T) {
 	}
 }
 
-// TestNewest checks a cluster that an operator has created again with the same id. Its first backup
-// has a lower revision than the old backups. Their index says nothing about the new cluster's log.
-func TestNewest(t *testing.T) {
-	dir := t.TempDir()
-	s, err := Open(t.Context(), "file://"+dir, Options{})
-	must(t, err)
-	check := func(when string, want Snapshot) {
-		t.Helper()
-		got, err := s.Newest(t.Context(), 1)
-		must(t, err)
-		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("the newest snapshot %s (-want +got):\n%s", when, diff)
-		}
-	}
-	check("in an empty store", Snapshot{})
-	e := snapshotOf(1, 9, 100)
-	e.about.Index = 12
-	old := save(t, s, e)
-	must(t, os.Chtimes(filepath.Join(dir, old.Name+manifestSuffix), old.Time, old.Time))
-	check("of the old cluster", old)
-	e = snapshotOf(1, 8, 100)
-	e.about.Time = old.Time.Add(-time.Second)
-	slow := save(t, s, e)
-	must(t, os.Chtimes(filepath.Join(dir, slow.Name+manifestSuffix), old.Time, old.Time.Add(time.Minute)))
-	check("after a slow upload that began earlier", old)
-	e = snapshotOf(1, 2, 100)
-	e.about.Time = old.Time.Add(time.Hour)
-	save(t, s, e)
-	old.Index = 0
-	check("after a backup of the new cluster", old)
-}
-
 func TestDirectory(t *testing.T) {
 	s, err := Open(t.Context(), "file://"+t.TempDir(), Options{})
 	must(t, err)

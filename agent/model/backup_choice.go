@@ -12,6 +12,8 @@ type BackupChoice struct {
 	Broken string
 	// Several reports whether the group has no tag, and the store has more than one chain.
 	Several bool
+	// Break is set if the data of the backup's cluster went back, so that an earlier backup can be the right one.
+	Break Break
 }
 
 // ChooseBackup follows the chain of clusters from the cluster in the group's tag to its end, and returns
@@ -25,6 +27,7 @@ func (h History) ChooseBackup(tagged ClusterID) BackupChoice {
 	_, c.Broken = h.Chain(c.First)
 	c.Last = h.Newest(c.First)
 	c.Backup = h.BackupFor(c.Last)
+	c.Break = h[c.Backup.Cluster()].Break
 	return c
 }
 

@@ -34,6 +34,8 @@ type StoredCluster struct {
 	Revision int64
 	// Successor is the cluster that continues with the data, or zero if there is none.
 	Successor Successor
+	// Break is the oldest break about which no operator has decided, or zero.
+	Break Break
 	// Damaged describes a file about this cluster that cannot be read, or is empty.
 	Damaged string
 }
@@ -157,4 +159,12 @@ func ParsePermit(text string) Permit {
 // MayHaveBackups reports whether the store has a backup, or a file that cannot be read.
 func (h History) MayHaveBackups() bool {
 	return slices.ContainsFunc(h.IDs(), func(id ClusterID) bool { return !h[id].LastBackup.IsZero() || h[id].Damaged != "" })
+}
+
+// OldestUnsettled returns the first break about which no operator has decided, or zero.
+func OldestUnsettled(all []Break) Break {
+	if i := slices.IndexFunc(all, func(b Break) bool { return !b.Settled }); i >= 0 {
+		return all[i]
+	}
+	return Break{}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
-	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore/internal/judge"
 	"github.com/quorumd/quorumd/agent/restore/internal/peek"
@@ -93,18 +92,8 @@ func readStore(ctx context.Context, cfg config.Config, s *Data, o Options) (foun
 	return found
 }
 
-// hasTwoHistories reports whether the log or the snapshots of a cluster show that it began again with the same id.
+// hasTwoHistories reports whether the data of a cluster went back under the same id.
 func hasTwoHistories(ctx context.Context, store *backup.Store, cluster model.ClusterID) (bool, error) {
-	switch err := (replay.Replayer{Store: store}).OneHistory(ctx, cluster); {
-	case errors.Is(err, replay.ErrBeganAgain):
-		return true, nil
-	case err != nil:
-		return false, err
-	}
-	newest, err := store.Newest(ctx, cluster)
-	if err != nil || newest.Name == "" || newest.Index != 0 {
-		return false, err
-	}
-	stored, err := store.Info(ctx, newest.Name) // Newest hides the index if the revisions went back
-	return stored.Index != 0, err
+	all, err := store.Breaks(ctx, cluster)
+	return len(all) > 0, err
 }

@@ -134,6 +134,7 @@ can be restored. With --log, it prints only these ranges, on standard output.`,
 		if output.value == "json" {
 			return cmp.Or(errors.Join(a.ui.json(list), err), unread)
 		}
+		defer a.ui.sayBreaks(cmd.Context(), store, list)
 		defer a.ui.saySpans(cmd.Context(), store, id)
 		header, rows := []string{"NAME", "TIME (UTC)", "SIZE", "ETCD", "VOTERS", "DATA", "FINAL"}, make([][]string, len(list))
 		for i, s := range list {
@@ -209,6 +210,9 @@ times the snapshot's size.`,
 		a.ui.say("The snapshot is complete.")
 		a.ui.sayStanding(s)
 		err = a.verifyLog(cmd.Context(), store, s, len(args) == 0, all)
+		if len(args) == 0 {
+			err = errors.Join(err, checkSettled(cmd.Context(), store, s.Cluster))
+		}
 		return cmp.Or(errors.Join(a.ui.snapshot(output.value, s), err), unread)
 	}
 	return cmd

@@ -95,11 +95,11 @@ func gain(s backup.Snapshot, p model.LogPoint) string {
 	return fmt.Sprintf("%s and %s", revisions, max(0, p.Time.Sub(s.Time)).Round(time.Second))
 }
 
-// logAfter returns the end of the log that follows a backup in the configured store, or zero. It only
+// logAfter returns the range of the log that follows a backup in the configured store, or zero. It only
 // warns after an error, because the result is only shown.
-func (a *app) logAfter(ctx context.Context, s backup.Snapshot) model.LogPoint {
+func (a *app) logAfter(ctx context.Context, s backup.Snapshot) backup.LogRange {
 	if s.Name == "" || a.runningConfig().Backup.URL == "" {
-		return model.LogPoint{}
+		return backup.LogRange{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
@@ -111,13 +111,17 @@ func (a *app) logAfter(ctx context.Context, s backup.Snapshot) model.LogPoint {
 	if err != nil {
 		a.ui.say("warning: cannot read the stored log: %s", clean(err.Error()))
 	}
-	return r.Mark
+	return r
 }
 
 // sayLaterLog says that the log has writes which a restore of only this backup loses.
 func (a *app) sayLaterLog(ctx context.Context, s backup.Snapshot) {
-	if end := a.logAfter(ctx, s); end.Revision > s.Revision {
-		a.ui.say("The stored log has %s more, up to %s. To get these writes, too, use --latest instead of the name.", gain(s, end), end)
+	r, flag := a.logAfter(ctx, s), "--latest"
+	if hasBreak := r.Ended() || r.History > 0; hasBreak {
+		flag = "--time " + r.Mark.Time.UTC().Format(time.RFC3339Nano)
+	}
+	if r.Mark.Revision > s.Revision {
+		a.ui.say("The stored log has %s more, up to %s. To get these writes, too, use %s instead of the name.", gain(s, r.Mark), r.Mark, flag)
 	}
 }
 

@@ -113,7 +113,7 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 			return err
 		}
 		if o.snapshot == "" {
-			r.Log = a.logAfter(ctx, r.Snapshot)
+			r.Log = a.logAfter(ctx, r.Snapshot).Mark
 		}
 		r.alternatives = a.alternativesTo(ctx, r.Snapshot, o.snapshot != "")
 		request.Kind, request.Snapshot, next = string(model.RestoreSnapshot), &r.Snapshot, "restore this backup"

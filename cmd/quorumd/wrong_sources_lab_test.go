@@ -161,7 +161,7 @@ func (l *sourceLab) offer(t *testing.T, s wrongSource, variables ...string) (*la
 		n.must(os.Chtimes(n.path(last.Name+".json"), b.Time, b.Time))
 		if b.logged { // the names of the segments are enough to show two histories
 			log = log.Next(b.Cluster, b.Time)
-			index := fmt.Sprintf("%020d", b.Index)
+			index := fmt.Sprintf("%020d", b.Index+1)
 			segment := fmt.Sprintf("%s-%020d-2-%d-%s-sum.zst", index, 1, b.Revision, b.Time.Format("20060102T150405.000Z"))
 			n.write(filepath.Join("log", b.Cluster.String(), log.Name, index[:14], index[14:17], segment), "unread")
 		}

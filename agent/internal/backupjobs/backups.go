@@ -41,6 +41,10 @@ type Backups struct {
 	// Claims returns the running agent. If it is nil, no snapshot waits for those of other nodes.
 	Claims func() Claims
 	turn   turn
+	// SeenBreak returns the last break that the node has seen without the store, or zero. It can be nil.
+	SeenBreak func() model.Break
+	// FoundBreaks gets each result of CheckHistory that is not empty. It can be nil.
+	FoundBreaks func([]model.Break)
 
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
 	recorded        atomic.Uint64             // the id of the cluster that RecordOwnCluster has recorded, or 0
@@ -207,7 +211,13 @@ func (b *Backups) uploadRunning(ctx context.Context, why backuprules.Purpose, pr
 	defer debug.FreeOSMemory()
 	began, v := time.Now(), b.View()
 	var users model.Users
-	if !last { // without a quorum, the request would only delay the upload
+	var checked bool
+	if !last { // without a quorum, these requests would only delay the upload
+		var err error
+		if checked, err = b.checkBeforeUpload(ctx); err != nil {
+			return backup.Snapshot{}, err
+		}
+		began = time.Now()
 		users = b.users(ctx)
 	}
 	member := v.MemberURL()
@@ -226,6 +236,7 @@ func (b *Backups) uploadRunning(ctx context.Context, why backuprules.Purpose, pr
 	}
 	_ = b.RecordOwnCluster(ctx, db.Cluster) // a backup without the record is better than none
 	s := backup.Snapshot{Cluster: db.Cluster, Member: db.Member, Revision: db.Revision, Users: users, Index: db.Applied, Time: began, Etcd: db.Version, Voters: model.VotersOf(v.Members.Value)}
+	s.HistoryChecked = checked
 	s = s.Suspected(found, db.CorruptAlarm)
 	err = b.Client.ReadSnapshot(ctx, member, func(r io.Reader) (err error) {
 		sent := int64(0)

@@ -97,6 +97,12 @@ func (l *LogUploader) attempt(ctx context.Context, lost lostError, current func(
 	if cause == backuprules.NoCause {
 		return err
 	}
+	if _, err := l.checkBeforeUpload(ctx); err != nil {
+		return err
+	}
+	if checked, _ := l.newestRange(ctx, db.Cluster); checked.Ended() { // after an error, the times tell the histories apart
+		r = checked
+	}
 	if cause != backuprules.NoRange {
 		l.Log.Warn("beginning a new range of the log", "cause", cmp.Or(err, errors.New(string(cause))))
 	}

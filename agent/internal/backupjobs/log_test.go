@@ -437,10 +437,12 @@ func TestLogOfClusterWithSameID(t *testing.T) {
 			l.wantSame("the old history", l.at(replay.Target{Time: then.Add(time.Millisecond)}), old)
 			if writes == 0 {
 				l.wantRefusal(replay.Target{Revision: 5}, "twice: use --time")
-				if _, _, err := l.replays.Latest(l.ctx, got(l.store.Newest(l.ctx, l.id))); err == nil || !strings.Contains(err.Error(), "began again") {
-					t.Errorf("without a target: got the error %v, want one about the two histories", err)
-				}
 			}
+			if _, _, err := l.replays.Latest(l.ctx, got(l.store.Newest(l.ctx, l.id))); err == nil || !strings.Contains(err.Error(), "began again") {
+				t.Errorf("without a target: got the error %v, want one about the two histories", err)
+			}
+			l.ok(l.store.SettleBreaks(l.ctx, l.id, time.Now()))
+			l.wantLatest(c)
 		})
 	}
 }
@@ -467,6 +469,9 @@ func TestLogBeforeLaterSnapshot(t *testing.T) {
 	l.puts(l.client(m, ""), "/new", 10)
 	l.uploader(m).snapshot()
 	l.wantSame("the old history", l.at(replay.Target{Revision: revision}), middle)
+	l.ok(os.RemoveAll(filepath.Join(l.dir, "final"))) // the record of the break, which an earlier release does not write
+	l.useDir(l.dir)
+	l.wantSame("the old history without the record", l.at(replay.Target{Revision: revision}), middle)
 	if data, warning := l.latest(); data != "" || !strings.Contains(warning, "other data than the later snapshot") {
 		t.Errorf("got %d bytes of data from the old log, and the warning %q; want only a warning about other data", len(data), warning)
 	}

@@ -14,10 +14,11 @@ type Range struct {
 	First uint64
 	// End is the last entry, and Mark the last mark. Both are zero before the first segment.
 	End, Mark model.LogPoint
+	// Ended reports whether the store has recorded a break after the range.
+	Ended bool
 }
 
-// Covers reports whether a snapshot of this time is from the range's history. Its index cannot show
-// that, because a cluster that is created again by hand can have the same id.
+// Covers reports whether a snapshot of this time was made during the range.
 func (r Range) Covers(taken time.Time) bool {
 	beforeNext := r.Replaced.IsZero() || taken.Before(r.Replaced)
 	return !taken.Before(r.Began) && (beforeNext || !taken.After(r.End.Time))
@@ -50,8 +51,8 @@ const (
 	NoRange Cause = "the store has no log of this cluster"
 	// FutureRange is a cause because no snapshot of this node could become a base of that range.
 	FutureRange Cause = "the stored log begins in the future, so a clock is or was wrong"
-	// OtherHistory means that the cluster was created again by hand, and has got the same id.
-	OtherHistory Cause = "the store has the log of another cluster with the same id"
+	// OtherHistory means that the data of the cluster went back.
+	OtherHistory Cause = "the stored log is from another history of the cluster"
 	LastingGap   Cause = "no member has the next entry"
 	// FilesLost means that two checks in a row have missed a base or a segment, see [Watch].
 	FilesLost Cause = "the store has lost a file of the range"
@@ -62,6 +63,8 @@ func AtStart(newest Range, now time.Time) Cause {
 	switch {
 	case newest == Range{}:
 		return NoRange
+	case newest.Ended:
+		return OtherHistory
 	case newest.Began.After(now):
 		return FutureRange
 	}

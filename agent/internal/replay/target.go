@@ -122,35 +122,26 @@ func (p Replayer) spanWith(ctx context.Context, cluster model.ClusterID, t Targe
 		return Span{}, p.outside(ctx, cluster, t, spans)
 	}
 	s := having[len(having)-1]
-	if t.Revision != 0 && beginsAgain(having[0].log, s.log) {
-		return Span{}, fmt.Errorf("cluster %s was created again with the same id, and has had %s twice: use --time; the log has %s", cluster, t, list(having))
+	if t.Revision != 0 && having[0].log.History != s.log.History {
+		return Span{}, fmt.Errorf("the data of cluster %s went back, so it has had %s twice: use --time; the log has %s", cluster, t, list(having))
 	}
 	return s, nil
 }
 
-// beginsAgain reports whether the later range is from a cluster that was created again with the same id, as after the
-// start of kubeadm's etcd with an empty directory. Two agents can upload the same entries to two ranges, but then at the same time.
-func beginsAgain(earlier, later backup.LogRange) bool {
-	return later.Start.First < earlier.Mark.Index && earlier.Mark.Time.Before(later.Began)
-}
-
-// ErrBeganAgain is part of the error about a cluster with two histories.
-var ErrBeganAgain = errors.New("began again with other data")
-
-// OneHistory returns an error if the log of a cluster begins again. Its newest data can then be that of either history.
-func (p Replayer) OneHistory(ctx context.Context, cluster model.ClusterID) error {
-	var later backup.LogRange
-	for r, err := range p.Store.LogRanges(ctx, cluster) {
-		if err != nil {
-			return err
-		}
-		if later.Name != "" && beginsAgain(r, later) {
-			return fmt.Errorf("cluster %s %w at %s, so it has no single newest data. For the data from before that, which ends at revision %d, "+
-				"replace --latest with: --time %s. For the later data, name a later time, or one of its backups", cluster, ErrBeganAgain, later.Began.UTC().Format(time.RFC3339), r.Mark.Revision, Target{Time: r.Mark.Time})
-		}
-		later = r
+// refuseUnsettled returns an error if the data of a cluster went back, and no operator has accepted that. Its newest
+// data can then be that of either history.
+func (p Replayer) refuseUnsettled(ctx context.Context, cluster model.ClusterID) error {
+	all, err := p.Store.Breaks(ctx, cluster)
+	b := model.OldestUnsettled(all)
+	if err != nil || b.Backup == "" {
+		return err
 	}
-	return nil
+	remedy := "restore the backup " + b.Backup + " by its name"
+	if b.Log.Index != 0 {
+		remedy = "replace --latest with: --time " + Target{Time: b.Log.Time}.String()
+	}
+	return fmt.Errorf("cluster %s began again with other data at %s, so it has no single newest data. For the data from before that, which ends at revision %d, "+
+		"%s. For the later data, name a later time, or one of its backups", cluster, stamp(b.Seen), b.Before.Revision, remedy)
 }
 
 // outside returns the error for a target that no span of its cluster has. It is a [NotStored] if another node can have it.
@@ -183,9 +174,9 @@ func list(spans []Span) string {
 
 // Latest returns the data at the last mark after a snapshot that a replay confirms. The File of the result
 // is nil if the log adds nothing to the snapshot. If the log has later marks, warning says why they are
-// useless. It is an error if the cluster's id has had two histories.
+// useless. It is an error if the cluster has a break about which no operator has decided.
 func (p Replayer) Latest(ctx context.Context, b backup.Snapshot) (result Result, warning string, err error) {
-	if err := p.OneHistory(ctx, b.Cluster); err != nil {
+	if err := p.refuseUnsettled(ctx, b.Cluster); err != nil {
 		return result, "", err
 	}
 	r, err := p.Store.LogAfter(ctx, b)

@@ -25,7 +25,7 @@ type Verified struct {
 // takes the last snapshot that it reaches, and replays the rest of the log. With toEnd, it also replays the entries after b.
 func (p Replayer) Verify(ctx context.Context, b backup.Snapshot, toEnd bool) (v Verified, err error) {
 	for r, err := range p.Store.LogRanges(ctx, b.Cluster) {
-		if err == nil && r.Began.After(b.Time) {
+		if err == nil && (r.Began.After(b.Time) || !r.SharesHistory(b.Name)) {
 			continue
 		}
 		if err == nil {

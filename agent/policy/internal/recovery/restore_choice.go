@@ -40,7 +40,11 @@ func (c BackupChoice) mayRunElsewhere() bool { return c.InUse || c.Hidden }
 func (c BackupChoice) hasRival() bool { return c.rival != 0 && !c.ofOtherGroup() }
 
 // inDoubt reports whether only an operator can choose the backup.
-func (c BackupChoice) inDoubt() bool { return !c.EndKnown() || c.Several || c.hasRival() }
+func (c BackupChoice) inDoubt() bool {
+	return !c.EndKnown() || c.Several || c.hasRival() || c.hasBreak()
+}
+
+func (c BackupChoice) hasBreak() bool { return c.Break.Backup != "" }
 
 // doubt says why a choice is in doubt.
 func (c BackupChoice) doubt() string {
@@ -49,6 +53,8 @@ func (c BackupChoice) doubt() string {
 		return "the order of clusters in the backup store is unknown: " + c.Broken
 	case c.Several:
 		return "the store also has other clusters, and nothing shows which one belongs to this group"
+	case c.hasBreak():
+		return fmt.Sprintf("the data of cluster %s went back, and the last backup from before that is %s", c.Break.Cluster, c.Break.Backup)
 	}
 	return fmt.Sprintf("the backup store shows that cluster %s ran after cluster %s, but not that it replaced it", c.rival, c.Last)
 }
