@@ -195,7 +195,7 @@ func (s *shelf) deletes(id model.ClusterID, r Retention, backups ...string) {
 		return slices.ContainsFunc(backups, func(b string) bool { return strings.HasPrefix(name, b+".") })
 	})
 	s.prune(id, r)
-	if diff := cmp.Diff(want, s.names()); diff != "" {
+	if diff := cmp.Diff(want, slices.DeleteFunc(s.names(), breakPattern.MatchString)); diff != "" {
 		s.t.Errorf("the files after pruning with %+v (-want +got):\n%s", r, diff)
 	}
 }

@@ -91,11 +91,9 @@ func TestKubeletStartsTooEarly(t *testing.T) {
 		n.put(fmt.Sprint("value-", i))
 	}
 	n.awaitBackups()
-	n.stop()
 	n.etcd.Stop()
 	n.must(os.RemoveAll(n.etcd.Dir))
 	n.cluster.StartAll()
-	n.start()
 
 	dir, remedy := n.path("restore"), regexp.MustCompile(`began again with other data .* --time (\S+)\. `)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
