@@ -127,6 +127,7 @@ func New(opts Options, deps Deps) *Agent {
 	if deps.UploadLog != nil {
 		a.registerLoss(opts.Metrics)
 	}
+	a.registerBreaks(opts.Metrics)
 	a.facts = newFactStore(core.New(opts.Policy, opts.Poll, opts.Self, opts.Record, opts.Now()), opts.Now, opts.Log)
 	a.facts.View.Unit.Value.Crashes = opts.Crashes
 	for s := range deps.RebootSources {

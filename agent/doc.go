@@ -46,6 +46,7 @@
 //	agent/internal/oldcluster        whether a restore may begin
 //	agent/restore/internal/judge     whether data is right for a restore, and what it changes
 //	agent/internal/backuprules       when a backup is due, and when the log begins a new range
+//	agent/internal/continuity        whether the data went back under the same cluster id
 //	agent/internal/vitals            turns samples of a member into its vital signs
 //	agent/internal/waits             how long the rules wait before they act or warn
 //
@@ -54,6 +55,7 @@
 //	agent/internal/etcdunit          configures, starts and stops etcd's unit; finds and archives its data
 //	agent/internal/etcdchange        applies a new version or new settings, and falls back
 //	agent/internal/sampler           reads the member's vital signs, and why etcd has ended
+//	agent/internal/breakwatch        saves that the data went back, until an operator settles it
 //	agent/member                     defragments the member, checks its certificates, and builds a new cluster
 //	agent/etcd                       the etcd client: members, health and the lock
 //	agent/etcd/datadir               inspects and archives the data directory

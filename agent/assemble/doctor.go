@@ -19,6 +19,7 @@ import (
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/doctor"
 	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/internal/breakwatch"
 	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
@@ -112,6 +113,8 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 	}
 	once := agent.New(agent.Options{Self: self, Policy: n.cfg.Policy(), Endpoints: n.cfg.Etcd.Endpoints,
 		ClientURL: n.cfg.Etcd.ClientURL, Record: rec, Log: n.log}, all)
+	saved, _ := breakwatch.Load(n.store, self.Instance) // ignore the error, because the agent replaces a damaged file
+	once.SetBreaks(saved.Breaks)
 	view, decision := once.Examine(ctx)
 	f := doctor.Facts{Platform: n.cfg.Platform, Decision: decision, Certificates: view.Certificates.Value, Now: view.Now}
 	f.AgentWarnings, f.AgentResponds = n.agentWarnings(ctx)

@@ -18,6 +18,7 @@ import (
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/internal/backupjobs"
+	"github.com/quorumd/quorumd/agent/internal/breakwatch"
 	"github.com/quorumd/quorumd/agent/internal/cachange"
 	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/issuer"
@@ -99,6 +100,7 @@ type node struct {
 	loop    atomic.Pointer[agent.Agent]
 	etcd    atomic.Pointer[etcd.Client]
 	backups atomic.Pointer[backupjobs.Backups]
+	breaks  atomic.Pointer[breakwatch.Watch]
 	// ca is also nil if the agents issue no certificates.
 	ca atomic.Pointer[cachange.Observer]
 }
@@ -237,6 +239,7 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 		Self: self, Policy: n.cfg.Policy(), Poll: n.cfg.Lifecycle.PollInterval, Endpoints: n.cfg.Etcd.Endpoints,
 		ClientURL: n.cfg.Etcd.ClientURL, Watchdog: watchdog, Record: rec, Crashes: crashes, Log: n.log, Metrics: n.registry, Origin: n.started,
 	}, all)
+	n.watchBreaks(ctx, g, loop, self, p)
 	n.loop.Store(loop)
 	if mayHaveOwnStore(n.cfg) {
 		g.Go(func() error { n.noteOtherBackups(ctx); return nil })

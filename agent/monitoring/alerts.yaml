@@ -35,7 +35,7 @@ groups:
       runbook: "quorumd explain EtcdAtRisk"
       runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#a-member-is-down"
   - alert: EtcdDegraded
-    expr: max by (job, cluster) (quorumd_cluster_state{state="degraded"}) == 1
+    expr: max by (job, cluster) (quorumd_cluster_state{state="degraded"}) == 1 unless max by (job, cluster) (quorumd_data_went_back) == 1
     for: 30m
     labels: {severity: ticket}
     annotations:
@@ -59,6 +59,14 @@ groups:
       summary: "restarts did not help, and the agents do not restart etcd again"
       runbook: "quorumd explain EtcdRestartsExhausted"
       runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#no-leader"
+  - alert: EtcdDataWentBack
+    expr: max by (job, cluster) (quorumd_data_went_back) == 1
+    for: 30s # a node that was off needs a moment to learn that the loss is accepted
+    labels: {severity: page}
+    annotations:
+      summary: "etcd has lost writes, because it has started with empty or older data"
+      runbook: "quorumd explain EtcdDataWentBack"
+      runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#the-data-went-back"
   - alert: EtcdFillsUp
     # The warning leaves out a bulk load that has room, and the saw-tooth of compactions.
     expr: >-
@@ -92,10 +100,10 @@ groups:
       summary: "a stored log is late, and the best store can lack the writes of the last {{ $value | humanizeDuration }}"
       runbook: "quorumd explain BackupLogOverdue"
   - alert: QuorumdWarning
-    # BackupLate and LogLate have their own alerts. EtcdFailing ends with each start of etcd, so the second part
+    # BackupLate, LogLate and DataWentBack have their own alerts. EtcdFailing ends with each start of etcd, so the second part
     # holds it until the next crash. A warning in accepted_warnings has no series.
     expr: >-
-      max by (job, cluster, name) (quorumd_warning{name!~"BackupLate|LogLate"}) == 1
+      max by (job, cluster, name) (quorumd_warning{name!~"BackupLate|LogLate|DataWentBack"}) == 1
       or max by (job, cluster, name) (
         max_over_time(quorumd_warning{name="EtcdFailing"}[3m])
         and ignoring (name, cause) time() - quorumd_etcd_last_exit_timestamp_seconds < 180

@@ -74,6 +74,22 @@ tests:
     alertname: EtcdRestartsExhausted
     exp_alerts: [{exp_labels: {severity: page, job: quorumd}, exp_annotations: {summary: "restarts did not help, and the agents do not restart etcd again", runbook: "quorumd explain EtcdRestartsExhausted", runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#no-leader"}}]
 
+- name: data that went back pages once, until it is accepted
+  interval: 15s
+  input_series:
+  - {series: 'quorumd_data_went_back{job="quorumd",instance="a"}', values: '1x160 0x40'}
+  - {series: 'quorumd_data_went_back{job="quorumd",instance="b"}', values: '0x179 1 0x20'}
+  - {series: 'quorumd_warning{job="quorumd",instance="a",name="DataWentBack"}', values: '1x160 stale'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="a",state="degraded"}', values: '1x160 0x40'}
+  alert_rule_test:
+  - eval_time: 1m
+    alertname: EtcdDataWentBack
+    exp_alerts: [{exp_labels: {severity: page, job: quorumd}, exp_annotations: {summary: "etcd has lost writes, because it has started with empty or older data", runbook: "quorumd explain EtcdDataWentBack", runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#the-data-went-back"}}]
+  - {eval_time: 35m, alertname: EtcdDegraded}
+  - {eval_time: 35m, alertname: QuorumdWarning}
+  - {eval_time: 41m, alertname: EtcdDataWentBack}
+  - {eval_time: 45m, alertname: EtcdDataWentBack}
+
 - name: agents that do not work
   interval: 15s
   input_series:

@@ -76,6 +76,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 		Lifecycle:   fromLifecycle(v),
 		Decision:    fromDecision(v, d, about.Sequence),
 		Backups:     fromBackups(v, d),
+		Breaks:      fromBreaks(v.Breaks),
 		Verify:      fromVerify(&v, d),
 		Facts:       fromFacts(v),
 		Agents:      fromPeers(v, about.AgentURL),

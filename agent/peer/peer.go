@@ -29,6 +29,7 @@ func (s Status) Peer() model.Peer {
 	p.StoreUse = s.storeUse()
 	p.BackupRole, p.Backup = s.backups()
 	p.NamedBackup, p.Log, p.NoBackupRoom = s.namedBackup(), s.log(), s.noBackupRoom()
+	p.Breaks = s.breaks()
 	p.ListHash, p.Fence = s.list()
 	p.Readiness = s.Readiness.policy()
 	p.Space = s.Space.report()

@@ -59,6 +59,8 @@ type Status struct {
 	Lock    *Lock    `json:"lock"`
 	// Backups is null in the status of earlier releases.
 	Backups *Backups `json:"backups,omitempty"`
+	// Breaks are the times at which the data went back under this cluster's id. The oldest is first.
+	Breaks []Break `json:"breaks,omitempty"`
 	// Verify is missing until the agent knows of a comparison, and in the status of earlier releases.
 	Verify *Verify `json:"verify,omitempty"`
 	// CAAnswer is missing unless the CA is in an SSM parameter, and in the status of earlier releases.

@@ -16,6 +16,10 @@ var situationCases = map[string]struct {
 		s.cfg, s.view = ownerConfig(), withOwner(moveData)
 	}},
 
+	"DataWentBack": {`^degraded: 3 of 3 .*, but the data went back: .*\(revision 80\)$`, "accept-loss.* on i-1: quorumd restore --others-stopped snapshots/1/80$", func(s *scene) {
+		s.view.Breaks = []model.Break{lostData(s.view, "snapshots/1/80")}
+	}},
+
 	"UnlistedVoter": {"^at-risk.*the voter c is not on the list; c does not respond$", "Otherwise run on a: quorumd remove c$", func(s *scene) {
 		s.cfg, s.view = staticConfig(), withoutC()
 		switchOff(&s.view, "c", 3)

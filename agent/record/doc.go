@@ -3,6 +3,7 @@
 //	record.json      identity, proposal, termination notice, last known endpoints, reboots
 //	data.json        the database on which all voters last agreed, and the last repair
 //	data-place.json  behind which mounts the agent has last seen etcd's data
+//	breaks.json      how far the cluster's data has come, and when it went back
 //	etcd-allowed     permit: etcd can start at boot without the agent, on this machine
 //	                 and with this node's data (see [Store.EtcdAllowed])
 //	etcd-forbidden   the last permit after the agent has withdrawn it

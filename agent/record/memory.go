@@ -14,14 +14,15 @@ import (
 
 // Files in state_dir whose content belongs to other packages.
 const (
-	NodesFile = "nodes.json"
-	NameFile  = "cluster-name"
+	NodesFile  = "nodes.json"
+	NameFile   = "cluster-name"
+	BreaksFile = "breaks.json"
 )
 
 // keptFiles are the files that [Store.WriteLost] writes, in this order. The permit is the last one,
 // because the guard could allow a wrong start without the record and the fence.
 func keptFiles() []string {
-	return []string{fenceFile, adoptedFile, historyFile, recordFile, withdrawnFile, NodesFile, NameFile, backupsFile, uploadersFile, permitFile}
+	return []string{fenceFile, adoptedFile, historyFile, recordFile, withdrawnFile, NodesFile, NameFile, backupsFile, uploadersFile, BreaksFile, permitFile}
 }
 
 func modeOf(name string) os.FileMode {

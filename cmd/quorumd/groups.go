@@ -19,7 +19,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		cmd.Long += "\n\n" + whichRepair
 		return a.refusedWithOwner(cmd)
 	}
-	group("Repair it", repair(a.rejoinCommand()), repair(a.recoverCommand()), repair(a.restoreCommand()), a.kubeadmCommand(), a.refusedWithOwner(a.forceElectionCommand()), a.forgetCommand())
+	group("Repair it", repair(a.rejoinCommand()), repair(a.recoverCommand()), repair(a.restoreCommand()), a.kubeadmCommand(), a.refusedWithOwner(a.forceElectionCommand()), a.forgetCommand(), a.acceptLossCommand())
 	group(setUp, a.initCommand(), a.setupKubeadmCommand(), repair(a.bootstrapCommand()), a.cloudConfigCommand(), a.uninstallCommand())
 	group("Called by systemd", a.agentCommand(), a.guardCommand(), a.waitLeaveCommand())
 	root.SetHelpCommandGroupID(look)

@@ -26,7 +26,7 @@ func (a *app) healthCommand() *cobra.Command {
 		Long: `Print the state of the cluster as this node's agent observes it, and what to do. The exit
 code is the state. Nagios, Icinga and Sensu use the same codes:
   0  ok: every voter that the group needs is healthy
-  1  degraded or at risk: etcd works, but a voter is missing or unhealthy
+  1  degraded or at risk: etcd works, but a voter is missing or unhealthy, or the data went back
   2  down: etcd accepts no writes
   3  unknown: the agent does not respond or does not know the state, or the command line
      is wrong`,

@@ -128,6 +128,7 @@ const (
 	allLost           = "all-nodes-are-lost"
 	databaseFull      = "the-database-is-full"
 	wrongData         = "a-member-has-wrong-data"
+	wentBack          = "the-data-went-back"
 	memberDown        = "a-member-is-down"
 	noStart           = "etcd-does-not-start"
 	diskFull          = "a-disk-is-full"

@@ -59,6 +59,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	advice.UnstableWarning(p, w)
 	advice.ChangeWarning(p, w)
 	trouble.Warnings(p, w)
+	advice.BreakWarning(p, w)
 	dataWarnings(p, w)
 	reboot.PauseWarnings(p, w)
 	reboot.RepeatedWarnings(p, w)

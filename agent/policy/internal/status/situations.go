@@ -28,6 +28,9 @@ var situations = []Situation{
 	// The agent looks for its etcd in the wrong place.
 	{problem.ConfigOutdated, isOutdated, outdatedCause, followManifest},
 
+	// The cluster has lost writes. Each new one makes a restore more costly.
+	{problem.DataWentBack, dataWentBack, breakCause, breakStep},
+
 	// An operator has taken a node from the list.
 	{problem.NotOnList, hasUnlistedVoter, unlistedCause, removeUnlisted},
 
@@ -160,14 +163,16 @@ var situations = []Situation{
 }
 
 // The last row of each of the first groups. Change it here if you add a row after it.
-var lastLink, lastTrouble, lastOpinion, lastObstacle, lastCrash int
+var lastBreak, lastLink, lastTrouble, lastOpinion, lastObstacle, lastCrash int
 
 func init() { // an initializer would be a cycle, because the table refers to these variables
+	lastBreak = rowOf(problem.DataWentBack)
 	lastLink, lastTrouble, lastOpinion = rowOf(problem.LinkAlsoFails), rowOf(problem.ClockWrong), rowOf(problem.OtherNodeKnowsMore)
 	lastObstacle, lastCrash = rowOf(problem.LockBlocks), rowOf(problem.VoterAlsoCrashes)
 }
 
 // These return what the status would say without a group of rows, and without those above it.
+func (a *adviser) withoutBreak() match     { return a.below(lastBreak) }
 func (a *adviser) withoutLinks() match     { return a.below(lastLink) }
 func (a *adviser) withoutTroubles() match  { return a.below(lastTrouble) }
 func (a *adviser) ownView() match          { return a.below(lastOpinion) }

@@ -1,0 +1,37 @@
+package assemble
+
+import (
+	"context"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/quorumd/quorumd/agent"
+	"github.com/quorumd/quorumd/agent/internal/breakwatch"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// watchBreaks tells the loop when the cluster's data goes back. Call it before the loop runs.
+func (n *node) watchBreaks(ctx context.Context, g *errgroup.Group, loop *agent.Agent, self model.Self, p parts) {
+	w := breakwatch.New(breakwatch.Options{Self: self.Instance, State: n.store, Etcd: breakwatch.Through(ctx, p.client), Publish: loop.SetBreaks, Log: n.log})
+	n.breaks.Store(w)
+	g.Go(func() error {
+		defer w.Close()
+		for n.awaitNextNote(ctx) {
+			if p := loop.Published(); p != nil {
+				w.Observe(&p.View)
+			}
+		}
+		return nil
+	})
+}
+
+// acceptLoss serves quorumd accept-loss.
+func (n *node) acceptLoss(ctx context.Context, seenUpTo time.Time) error {
+	w := n.breaks.Load()
+	if w == nil {
+		return errTooEarly
+	}
+	n.log.Info("an operator accepts the loss of data", "seen", seenUpTo)
+	return w.Accept(ctx, seenUpTo)
+}
