@@ -28,6 +28,9 @@ type cluster struct {
 	unsaved map[string]bool
 	secured bool // etcd requires a password that the agents do not have
 	lost    bool // the quorum is lost permanently
+	// wentBack is when all members last got older data, or 0.
+	wentBack     time.Duration
+	lossAccepted bool
 	// replaced are the lost clusters in the reports that agents have saved in etcd.
 	replaced []model.ClusterID
 	// If wedged is true, etcd elects no leader until all voters have been down at the same time. If

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/core"
+	"github.com/quorumd/quorumd/agent/internal/continuity"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -66,6 +67,7 @@ type agent struct {
 	informed informed
 	drains   drainHistory
 	sampler  sampler
+	witness  continuity.Witness
 	// readiness is published, too. bootstraps are the runs of quorumd bootstrap --fresh on the platform static.
 	readiness  model.Readiness
 	bootstraps []*bootstrapRequest
@@ -173,6 +175,7 @@ func (a *agent) pass() {
 	v := a.View
 	v.Now = a.m.clock()
 	a.Complete(&v)
+	a.watchBreaks(&v)
 	if signs, set := a.m.troubleSigns(); set {
 		v.Vitals = model.Observed(signs, v.Now)
 	}
@@ -186,6 +189,7 @@ func (a *agent) pass() {
 	}
 	d := w.Decision
 	a.checkMarks(&d)
+	a.checkBreak(&v, &d)
 	a.publishSummary(d.Summary)
 	a.publishReadiness(d.Readiness)
 	if a.space != d.Space {

@@ -90,6 +90,7 @@ type disk struct {
 	// rebootRequests counts the reboots that operators have requested from the agent with this disk.
 	rebootRequests int
 	files          nodeFiles
+	breaks         savedBreaks
 	// evidence has the differences that an agent has had the time to save.
 	evidence evidence
 	// drained is the instance that its scripts have drained, or empty.

@@ -398,7 +398,7 @@ func (m *machine) publish() model.Peer {
 		HasData: m.unmounted || !m.disk.data.empty(), DataCluster: m.dataDir().Cluster, Space: m.agent.space,
 		BackupRole: m.agent.backupRole, Backup: m.agent.View.Backup.AgeAt(m.clock()), Verify: m.agent.verifyReport(), Origin: m.agent.origin(),
 		NoBackupRoom: m.agent.View.NoBackupRoom, Crashes: m.disk.crashes, Opinion: m.agent.opinion, Fault: m.agent.summary.Fault,
-		Links: m.agent.linkReport(), Vitals: m.agent.vitalsReport(), Readiness: m.agent.readiness, Log: model.LogReportOf(&m.agent.View, m.agent.logRole, m.clock()),
+		Links: m.agent.linkReport(), Breaks: m.agent.View.Breaks, Vitals: m.agent.vitalsReport(), Readiness: m.agent.readiness, Log: model.LogReportOf(&m.agent.View, m.agent.logRole, m.clock()),
 	}
 	if r := m.disk.record; r.Instance == m.id {
 		p.Proposal, p.Member, p.Cluster, p.Terminating = r.Proposal, r.Member, r.Cluster, r.Terminating != nil
