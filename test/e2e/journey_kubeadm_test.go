@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -70,10 +69,7 @@ func TestJourneyWithKubeadm(t *testing.T) {
 func (c controlPlane) moveData(m *plainMachine) {
 	m.run(`mv /etc/kubernetes/manifests/etcd.yaml /root; while pidof etcd; do sleep 1; done; mv ` + ownDataDir + ` /var/lib/moved
 		sed -i 's|` + ownDataDir + `$|/var/lib/moved|' /root/etcd.yaml; mv /root/etcd.yaml /etc/kubernetes/manifests`)
-	o := operator{t: c.t, ctx: c.t.Context(), host: func(node string) *systemdlab.Host {
-		return c.all[slices.IndexFunc(c.all, func(m *plainMachine) bool { return m.Name() == node })].Host
-	}}
-	o.follow(c.all[0].Host, model.CmdSetupKubeadm, "etcd.data_dir on "+m.Name())
+	c.reader().follow(c.all[0].Host, model.CmdSetupKubeadm, "etcd.data_dir on "+m.Name())
 }
 
 // restartUnderLock checks that a member has a new process, and that no agent then counts it as unstable.
@@ -101,7 +97,9 @@ etcd: {local: {dataDir: ` + ownDataDir + `, extraArgs: [{name: initial-cluster, 
 
 // startKubeadmMembers starts all members at once, because kubeadm needs an API server to let one join. Each host has
 // the agent's binary and unit, but no configuration.
-func startKubeadmMembers(t *testing.T) controlPlane {
+func startKubeadmMembers(t *testing.T) controlPlane { return startKubeadmCluster(t, 3) }
+
+func startKubeadmCluster(t *testing.T, hosts byte) controlPlane {
 	install := exec.CommandContext(t.Context(), "../tools/kubeadm.sh")
 	install.Stderr = os.Stderr
 	program, errKubeadm := install.Output()
@@ -110,7 +108,7 @@ func startKubeadmMembers(t *testing.T) controlPlane {
 	if err := errors.Join(errKubeadm, errAgent, errUnit); err != nil {
 		t.Fatal(err)
 	}
-	c := bootControlPlane(t, "/root", 3, func(h *systemdlab.Host, _ netip.Addr) error {
+	c := bootControlPlane(t, "/root", hosts, func(h *systemdlab.Host, _ netip.Addr) error {
 		h.Bind(strings.TrimSpace(string(program)), "/usr/local/bin/kubeadm")
 		h.Bind(agent, "/opt/bin/quorumd")
 		return h.WriteFile(unitDir+"/"+agentUnit, unit, 0o644)
