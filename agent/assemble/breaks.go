@@ -7,6 +7,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quorumd/quorumd/agent"
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/internal/backupjobs"
 	"github.com/quorumd/quorumd/agent/internal/breakwatch"
 	"github.com/quorumd/quorumd/agent/model"
 )
@@ -14,6 +16,10 @@ import (
 // watchBreaks tells the loop when the cluster's data goes back. Call it before the loop runs.
 func (n *node) watchBreaks(ctx context.Context, g *errgroup.Group, loop *agent.Agent, self model.Self, p parts) {
 	w := breakwatch.New(breakwatch.Options{Self: self.Instance, State: n.store, Etcd: breakwatch.Through(ctx, p.client), Publish: loop.SetBreaks, Log: n.log})
+	if b := n.backups.Load(); b != nil {
+		w.Store, b.SeenBreak, b.FoundBreaks = checkedStore{b.Store, b}, w.Seen, w.Found
+		g.Go(func() error { w.FollowStore(ctx); return nil })
+	}
 	n.breaks.Store(w)
 	g.Go(func() error {
 		defer w.Close()
@@ -24,6 +30,16 @@ func (n *node) watchBreaks(ctx context.Context, g *errgroup.Group, loop *agent.A
 		}
 		return nil
 	})
+}
+
+// checkedStore is a store with the member whose backups it gets.
+type checkedStore struct {
+	*backup.Store
+	member *backupjobs.Backups
+}
+
+func (s checkedStore) CheckHistory(ctx context.Context) ([]model.Break, error) {
+	return s.member.CheckHistory(ctx)
 }
 
 // acceptLoss serves quorumd accept-loss.
