@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
@@ -26,17 +28,6 @@ func TestEmptiedKubeadmNode(t *testing.T) {
 			"; mv /root/etcd.yaml /etc/kubernetes/manifests")
 	}
 
-	t.Log("step: without a backup, the new data passes the old while the agent is down")
-	m.await("grep landmark /var/lib/quorumd/breaks.json")
-	m.run("systemctl stop quorumd; find /var/lib/backups/etcd -mindepth 1 -delete")
-	whileStopped("rm -r member")
-	c.fill("/registry/leases/", 50)
-	m.run("systemctl start quorumd")
-	c.awaitAlarm()
-	m.refuses("quorumd accept-loss </dev/null", "not confirmed")
-	m.run("quorumd accept-loss --yes; quorumd health; quorumd accept-loss --yes; systemctl restart quorumd")
-	c.awaitHealthy()
-
 	t.Log("step: the old directory is put back")
 	secrets := c.fillLogged("/registry/secrets/")
 	whileStopped("mv member ../aside")
@@ -46,18 +37,31 @@ func TestEmptiedKubeadmNode(t *testing.T) {
 	c.mustHave("/registry/secrets/", secrets)
 	c.awaitHealthy()
 
+	t.Log("step: without a backup, the new data passes the old while the agent is down")
+	old := c.do(clientv3.OpGet("/any")).Get().Header
+	m.run("systemctl stop quorumd; find /var/lib/backups/etcd -mindepth 1 -delete")
+	whileStopped("rm -r member")
+	for c.do(clientv3.OpGet("/any")).Get().Header.RaftTerm < old.RaftTerm {
+		whileStopped("true")
+	}
+	c.fill("/registry/leases/", 4*int(old.Revision)) // the old log also has entries without a revision
+	m.run("systemctl start quorumd")
+	c.awaitAlarm()
+	m.refuses("quorumd accept-loss </dev/null", "not confirmed")
+	m.run("quorumd accept-loss --yes; quorumd health; quorumd accept-loss --yes; systemctl restart quorumd")
+	c.awaitHealthy()
+
 	t.Log("step: the advice restores the data, also after many backups with higher revisions")
 	maps := c.fillLogged("/registry/configmaps/")
 	whileStopped("rm -r member")
 	c.awaitAlarm()
 	for range 10 {
-		c.fill("/registry/leases/", 20)
+		c.fill("/registry/leases/", 30)
 		m.run("quorumd backup now")
 	}
 	m.run("quorumd backup prune --yes; systemctl restart quorumd")
 	c.reader().follow(m.Host, model.CmdPrepareRestore, wentBack+".*--time")
 	c.restorePrepared()
-	c.mustHave("/registry/secrets/", secrets)
 	c.mustHave("/registry/configmaps/", maps)
 	c.awaitHealthy()
 }
