@@ -41,8 +41,8 @@ type timeNote struct {
 type timeFloor timeNote
 
 const (
-	// catchUpAfter is the age at which logTimes.caughtUp is renewed.
-	catchUpAfter = readLogEvery + readLogEvery/2
+	// catchUpAfter is the age at which logTimes.caughtUp is renewed. It takes one read between two probes of an idle agent.
+	catchUpAfter = 2*readLogEvery + readLogEvery/5
 	// lateAfter is well above the usual time between an entry's floor and its note.
 	lateAfter = 5 * readLogEvery
 )
@@ -150,18 +150,30 @@ func (t *logTimes) age() time.Duration {
 // store, it also reads the member's index.
 func (l *LogUploader) noteTimes(ctx context.Context, times *logTimes) {
 	const late = readLogEvery + readLogEvery/4 // uploads that work make a note before that
-	url := func() string { v := l.View(); return v.MemberURL() }
 	for sleep.For(ctx, max(late-times.age(), readLogEvery/2)) {
-		if sent := time.Now(); sent.Sub(times.lastCaughtUp()) > catchUpAfter && l.Client.CatchUp(ctx, url()) == nil {
-			times.noteCaughtUp(sent)
-		}
+		l.renewCaughtUp(ctx, times)
 		if times.age() < late {
 			continue
 		}
-		caughtUp := times.lastCaughtUp()
-		if db, err := l.Client.Database(ctx, url()); err == nil { // the uploads report the error
+		v, caughtUp := l.View(), times.lastCaughtUp()
+		if db, err := l.Client.Database(ctx, v.MemberURL()); err == nil { // the uploads report the error
 			times.note(db.Cluster, db.Applied, time.Now().UTC().Truncate(time.Millisecond).Add(time.Millisecond))
 			times.noteEnd(db.Cluster, db.Applied, caughtUp)
 		}
+	}
+}
+
+// renewCaughtUp sends a read only if neither a mark nor the agent's probe has recently needed a quorum.
+func (l *LogUploader) renewCaughtUp(ctx context.Context, times *logTimes) {
+	isRecent := func() bool { return time.Since(times.lastCaughtUp()) <= catchUpAfter }
+	if isRecent() {
+		return
+	}
+	v := l.View()
+	if h := v.Health[v.Record.Member]; h.Value.Serves && h.Value.Member == v.Record.Member {
+		times.noteCaughtUp(h.At)
+	}
+	if sent := time.Now(); !isRecent() && l.Client.CatchUp(ctx, v.MemberURL()) == nil {
+		times.noteCaughtUp(sent)
 	}
 }
