@@ -32,6 +32,7 @@ type Deps struct {
 	MakeRoom      RoomKeeper      // nil unless the backups are in a directory
 	IdentifyStore StoreIdentifier // nil unless the backups are in a directory
 	UploadLog     LogUploader     // nil without backup.log
+	SaveCopy      CopySaver       // nil if no backups are configured
 	ReviewBackups BackupReviewer  // nil if no backups are configured
 	LocalEtcd     LocalEtcdReader // nil disables the detection of a stuck etcd
 	Links         LinkReader      // nil if this node has no etcd

@@ -97,6 +97,8 @@ func (a *Agent) startTask(ctx context.Context, task model.Task) {
 			a.awaitCompaction(ctx, t)
 		case model.Backup:
 			a.makeBackups(agentCtx, ctx, t)
+		case model.SaveCopy:
+			a.saveCopy(ctx, t)
 		case model.UploadLog:
 			a.uploadLog(ctx)
 		case model.CompareData:

@@ -31,6 +31,7 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 	}
 	b := &backupjobs.Backups{Store: store, Client: p.client, Dirs: dirs, View: n.view(self), Every: c.Every, Rate: c.Rate, Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, backupjobs.FinalName)}
 	b.Findings, b.Marked, b.Replaced = n.findings, n.backupMarked, n.store.LoadReplaced
+	all.SaveCopy = b.SaveCopy
 	all.Backups, all.ReviewBackups = b, b.Review
 	if c.Log.On() {
 		b.KeepLog = c.Log.Keep

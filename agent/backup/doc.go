@@ -8,7 +8,7 @@
 //	snapshots/<cluster id>/<revision>-<random>.confirmed
 //	                                                  a later comparison has confirmed its data
 //	final/<cluster id>/...                            the last snapshots of nodes whose
-//	                                                  data ends with their instance
+//	                                                  data ends with their instance, and disputed copies
 //	final/<cluster id>/break-<number>.json            the data went back; names the files from before
 //	final/<cluster id>/break-<number>.settled         an operator has decided about that break
 //	clusters/<cluster id>.json                        the cluster's name and group, and when and at which

@@ -47,6 +47,8 @@ type Snapshot struct {
 	Final bool
 	// Mark is why the data can be wrong, or empty.
 	Mark Mark
+	// Dispute is that of the [model.SaveCopy] for a snapshot with MarkCopy. Otherwise it is 0.
+	Dispute uint64
 	// Confirmed reports whether a later comparison has shown that the member had the data of a majority.
 	// A confirmed snapshot has no mark.
 	Confirmed bool
@@ -99,8 +101,9 @@ type manifest struct {
 
 	Member model.MemberID `json:"member,omitempty"`
 	// Corrupt is set with each mark, because earlier releases know only this field.
-	Corrupt bool `json:"corrupt,omitempty"`
-	Mark    Mark `json:"mark,omitempty"`
+	Corrupt bool   `json:"corrupt,omitempty"`
+	Mark    Mark   `json:"mark,omitempty"`
+	Dispute uint64 `json:"dispute,omitempty"`
 	// Data is not in the store, which has a file of its own for a confirmation.
 	Data Standing `json:"data,omitempty"`
 
@@ -129,7 +132,7 @@ func (s Snapshot) MarshalJSON() ([]byte, error) {
 func (s Snapshot) manifest() manifest {
 	m := manifest{Version: manifestVersion, Name: s.Name, Cluster: s.Cluster, Revision: s.Revision, Index: s.Index, Term: s.Term,
 		Time: s.Time.UTC(), Size: s.Size, SHA256: s.SHA256, Etcd: s.Etcd, Voters: []voter{}, Final: s.Final}
-	m.Member, m.Corrupt, m.Mark = s.Member, s.Marked(), s.Mark
+	m.Member, m.Corrupt, m.Mark, m.Dispute = s.Member, s.Marked(), s.Mark, s.Dispute
 	m.HistoryChecked = s.HistoryChecked
 	m.AuthRevision, m.AuthEnabled = s.Users.Revision, s.Users.Enabled
 	if s.Compressed() {
@@ -163,7 +166,7 @@ func (s *Snapshot) UnmarshalJSON(data []byte) error {
 	s.Member, s.Confirmed = m.Member, m.Data == Confirmed
 	s.HistoryChecked = m.HistoryChecked
 	if m.Corrupt {
-		s.Mark = cmp.Or(m.Mark, MarkAlarm)
+		s.Mark, s.Dispute = cmp.Or(m.Mark, MarkAlarm), m.Dispute
 	}
 	s.Users = model.Users{Revision: m.AuthRevision, Enabled: m.AuthEnabled}
 	for _, v := range m.Voters {

@@ -17,9 +17,11 @@ const (
 	MarkDisputed Mark = "disputed"
 	// MarkWrong means that the member's data has differed from that of a majority.
 	MarkWrong Mark = "wrong"
+	// MarkCopy means that the snapshot keeps one side of a dispute. No other mark and no confirmation replaces it.
+	MarkCopy Mark = "copy"
 )
 
-// marks has all marks, the weakest first. A mark only gives way to a stronger one, or to a confirmation.
+// marks has all marks except MarkCopy, the weakest first. A mark only gives way to a stronger one, or to a confirmation.
 var marks = []Mark{"", MarkAlarm, MarkDisputed, MarkWrong}
 
 // Standing is what is known about the data of a snapshot.
@@ -86,7 +88,7 @@ func (s Snapshot) Suspected(found model.Findings, alarm bool) Snapshot {
 	return s
 }
 
-// markedAs leaves the mark of a later release as it is. A marked snapshot is never final, because the
+// markedAs leaves MarkCopy and the mark of a later release as they are. A marked snapshot is never final, because the
 // agents restore a final one without an operator.
 func (s Snapshot) markedAs(m Mark) Snapshot {
 	if have := slices.Index(marks, s.Mark); have >= 0 && have < slices.Index(marks, m) {

@@ -29,7 +29,7 @@ const (
 func (c *Core) updateTasks(listed []model.Task, w *Work) {
 	for _, d := range listed {
 		switch d.(type) {
-		case model.Heartbeat, model.KeepQueued, model.RunScripts, model.WatchCompaction, model.Backup, model.CompareData, model.ExtendLog, model.OutgrowLog, model.UploadLog:
+		case model.Heartbeat, model.KeepQueued, model.RunScripts, model.WatchCompaction, model.Backup, model.CompareData, model.ExtendLog, model.OutgrowLog, model.UploadLog, model.SaveCopy:
 			if !slices.Contains(c.running, d) && !slices.Contains(c.ending, d) {
 				c.running = append(c.running, d)
 				w.Start = append(w.Start, d)
@@ -186,6 +186,15 @@ func BackupPause(d model.Backup, r model.Outcome, newest time.Time, every time.D
 		return min(left, every)
 	}
 	return every // the newest backup is old, but the data has not changed since then
+}
+
+// CopyPause returns the pause after an attempt of a [model.SaveCopy]. After a success, the next attempt only checks
+// that the store still has the backup.
+func CopyPause(failures int, every time.Duration) time.Duration {
+	if failures == 0 {
+		return every
+	}
+	return min(every, 5*time.Second<<min(failures-1, 10))
 }
 
 // LogPause returns the pause after an upload of the log has failed.

@@ -149,6 +149,8 @@ type VerifyReport struct {
 	Repaired bool
 	// Refusal is why this agent does not replace its wrong member, or zero.
 	Refusal RepairRefusal
+	// Copy is zero unless the data of this node's voter is disputed.
+	Copy CopyReport
 }
 
 // RepairRefusal is why an agent does not replace its member, whose data is wrong.
@@ -162,7 +164,9 @@ type RepairRefusal struct {
 // VerifyTracking is what an agent remembers about the comparisons. Only a difference is also saved to
 // disk, see Record.Findings.
 type VerifyTracking struct {
-	Findings Findings
+	// DisputeSince is since when the agent knows of a dispute, and OwnDisputeSince of one about its own voter.
+	DisputeSince, OwnDisputeSince time.Time
+	Findings                      Findings
 	// Own is this agent's last comparison, and Newest the last one of any agent.
 	Own, Newest ComparisonReport
 	// Task is the last comparison that this agent has started. Running reports whether it still runs.

@@ -140,6 +140,8 @@ type Decision struct {
 	Compared ComparisonReport
 	// Evidence is what these comparisons mean for the backups. It is zero without backups.
 	Evidence Evidence
+	// Copies has a report for each disputed voter.
+	Copies []CopyReport
 	// Readiness is this node's report for the founder of a new cluster, on the platform static.
 	Readiness Readiness
 	// NoRestart is why a request to restart this node's member would fail, or empty.

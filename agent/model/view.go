@@ -32,6 +32,8 @@ type View struct {
 	Backup KnownBackup
 	// NamedBackup is the same backup, for the other agents.
 	NamedBackup NamedBackup
+	// SavedCopy is zero until the agent has tried to save a disputed copy.
+	SavedCopy SavedCopy
 	// Log is when this agent last knew that the stored log had all writes, or zero.
 	Log KnownBackup
 	// LogCheck is what this agent has learned from its checks of the stored log.

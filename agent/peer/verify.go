@@ -29,6 +29,8 @@ type Verify struct {
 	// reports whether the agent leaves that repair to an operator, because it would be the second in a week.
 	RepairObstacle string `json:"repair_obstacle,omitempty"`
 	RepairRepeated bool   `json:"repair_repeated,omitempty"`
+	// Copies has what this agent knows about the backup of each disputed voter.
+	Copies []model.CopyReport `json:"copies,omitempty"`
 }
 
 // Origin is where the data of a member comes from; see [model.Origin].
@@ -59,6 +61,10 @@ func fromVerify(v *model.View, d model.Decision) *Verify {
 	r := d.Verify
 	out := Verify{Findings: r.Findings, Newest: fromComparison(d.Compared, v.Now), Own: fromComparison(r.Own, time.Time{}), Comparing: r.Comparing, Rejoins: r.Rejoins, Released: r.Released,
 		Repaired: r.Repaired, RepairObstacle: limitText(r.Refusal.Obstacle), RepairRepeated: r.Refusal.Repeated}
+	for _, c := range d.Copies {
+		c.Err = limitText(c.Err)
+		out.Copies = append(out.Copies, c)
+	}
 	if o := v.Origin(v.Now); o.Known {
 		out.Origin = &Origin{Witness: o.Witness, AgeSeconds: o.Age.Seconds()}
 	}
@@ -101,7 +107,17 @@ func (s Status) verify() model.VerifyReport {
 	})
 	var now time.Time
 	return model.VerifyReport{Findings: model.Findings(nil).Merge(valid), Own: v.Own.Report().Rebased(now, now.Add(-span(s.AgeSeconds))), Comparing: v.Comparing, Rejoins: v.Rejoins, Released: v.Released,
-		Repaired: v.Repaired, Refusal: model.RepairRefusal{Obstacle: limitText(v.RepairObstacle), Repeated: v.RepairRepeated}}
+		Repaired: v.Repaired, Refusal: model.RepairRefusal{Obstacle: limitText(v.RepairObstacle), Repeated: v.RepairRepeated}, Copy: s.ownCopy()}
+}
+
+// ownCopy returns what another agent reports about the copy of its own member, or zero.
+func (s Status) ownCopy() model.CopyReport {
+	for _, c := range s.Verify.Copies {
+		if c.Member == s.Record.Member && len(c.Backup) <= maxBackupName {
+			return model.CopyReport{Member: c.Member, Backup: c.Backup, Err: limitText(c.Err)}
+		}
+	}
+	return model.CopyReport{}
 }
 
 // origin converts what another agent knows about the database of its member.

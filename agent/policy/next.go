@@ -97,6 +97,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	d.Warnings, d.QuietWarnings = report.SplitQuiet(p.Config, d.Warnings)
 	d.Space, d.Spaces = p.State.Space.Report, p.Spaces
 	d.Verify, d.Compared, d.Repaired = verify.Report(p), p.State.Verify.Newest, verify.LastRepair(p)
+	d.Copies = verify.Copies(p)
 	summary, _, lookups := status.Summarize(p, d.Verdicts, d.Warnings)
 	d.Summary = summary
 	for _, task := range slices.Concat(comparison, restart.Tasks(p), lookups, p.WatchTasks()) {

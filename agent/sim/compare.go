@@ -213,7 +213,7 @@ func (a *agent) publishVerify(r model.VerifyReport, now time.Time) {
 	a.verify = r
 	a.reportFindings(was.Findings, r.Findings)
 	otherRepair := was.Rejoins != r.Rejoins || was.Repaired != r.Repaired || was.Refusal != r.Refusal
-	otherState := was.Comparing != r.Comparing || was.Released != r.Released || otherRepair
+	otherState := was.Comparing != r.Comparing || was.Released != r.Released || was.Copy != r.Copy || otherRepair
 	if otherState || !was.Own.Ended.Equal(r.Own.Ended) || !slices.Equal(was.Findings, r.Findings) {
 		a.w.touch(model.SourcePeers)
 	}

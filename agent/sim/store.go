@@ -21,6 +21,8 @@ type backupStore struct {
 	all []storedBackup
 	// clusters has the records, announcements and successors. Their backups are in all.
 	clusters model.History
+	// copies has the data of the disputed copies. They are marked, so no rule finds them among the backups.
+	copies map[model.SaveCopy]Copy
 	// chosen has the names of the backups that an operator has chosen.
 	chosen map[string]bool
 	// faults has the machines whose regular backups do not work.
@@ -59,7 +61,7 @@ func (b storedBackup) forRules() backuprules.Backup {
 // restore without an operator.
 func (w *world) planBackups() {
 	w.backups = backupStore{w: w, rng: rand.New(rand.NewPCG(w.opt.Seed, 0x736e6170)), clusters: model.History{}, chosen: map[string]bool{},
-		faults: map[model.InstanceID]uploadFault{}}
+		faults: map[model.InstanceID]uploadFault{}, copies: map[model.SaveCopy]Copy{}}
 	if w.opt.Restore {
 		w.cfg.Restore = []model.RestoreMode{model.RestoreFinal, model.RestoreNewest, model.RestoreAsk}[w.opt.Seed/2%3]
 	}

@@ -30,6 +30,8 @@ func (a *agent) apply(w core.Work) {
 			a.compareData(d, runs)
 		case model.UploadLog:
 			a.w.after(50*time.Millisecond, func() { a.uploadLog(true, runs) })
+		case model.SaveCopy:
+			a.w.after(copyTakes, func() { a.saveCopy(d, 0, runs) })
 		case model.Backup:
 			a.w.after(a.w.backups.between(0, time.Second), func() { a.backUp(d, runs) })
 		}

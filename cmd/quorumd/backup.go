@@ -98,6 +98,9 @@ DATA shows what is known about the data:
   not-compared  no comparison has shown the data to be right or wrong
   marked        the data can be wrong, so the snapshot is restored only if you name it
 
+After a difference that no majority has decided, the store keeps a marked snapshot of each copy.
+NODE then shows whose data each snapshot has.
+
 If the store has etcd's log, the command also says on standard error which revisions and times
 can be restored. With --log, it prints only these ranges, on standard output.`,
 		Example: `  quorumd backup list
@@ -146,6 +149,15 @@ can be restored. With --log, it prints only these ranges, on standard output.`,
 			for i, s := range list {
 				rows[i] = append(rows[i], compressedSize(s))
 			}
+		}
+		if slices.ContainsFunc(list, isCopy) {
+			header = append(header, "NODE")
+			for i, s := range list {
+				rows[i] = append(rows[i], madeBy(s))
+			}
+		}
+		if len(list) == limit {
+			defer a.ui.sayUnlistedCopies(cmd.Context(), store, id, list)
 		}
 		return cmp.Or(errors.Join(table(a.ui.out, header, rows), err), unread)
 	}
@@ -222,12 +234,17 @@ var errNoSnapshot = errors.New("there is no snapshot; make one with 'quorumd bac
 
 var errMarked = errors.New("the snapshot has the right checksums, but it is marked; to find one that is not, run: quorumd backup list")
 
-// chosenSnapshot returns the snapshot that the arguments name, or the newest one.
+// chosenSnapshot returns the snapshot that the arguments name, or the newest one. It passes over disputed copies,
+// because their mark outlasts the dispute.
 func chosenSnapshot(ctx context.Context, store *backup.Store, args []string) (backup.Snapshot, error) {
 	if len(args) > 0 {
 		return store.Info(ctx, args[0])
 	}
-	newest, err := store.List(ctx, 0, 1)
+	copies, _ := store.Copies(ctx, 0) // List returns the error if it is about one of the newest snapshots
+	newest, err := store.List(ctx, 0, len(copies)+1)
+	if i := slices.IndexFunc(newest, func(s backup.Snapshot) bool { return !isCopy(s) }); i > 0 {
+		newest = newest[i:]
+	}
 	if err == nil && len(newest) == 0 {
 		err = errNoSnapshot
 	}

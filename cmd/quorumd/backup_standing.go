@@ -21,6 +21,8 @@ func whyMarked(s backup.Snapshot) string {
 		return "etcd had raised a CORRUPT alarm when it was made"
 	case backup.MarkDisputed:
 		return "the data of " + member + " has differed from that of another member, and no majority decided"
+	case backup.MarkCopy:
+		return fmt.Sprintf("it keeps the copy of %s at revision %d, from a difference that no majority decided", madeBy(s), s.Revision)
 	case backup.MarkWrong:
 		return "the data of " + member + " has differed from that of the majority"
 	}

@@ -25,6 +25,7 @@ func (u *ui) report(r report, verbose bool) error {
 	u.printSituation(r.Cluster, shortened)
 	u.printPending(r)
 	u.newestComparison(r.Self)
+	u.printCopies(copiesIn(r.Self))
 	u.newestBackup(r.Self)
 	for _, o := range r.Others {
 		if o.Error != "" && r.Self.HasOwner() { // a member needs no agent there

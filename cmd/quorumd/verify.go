@@ -103,6 +103,8 @@ type verifyResult struct {
 	Voters   []voterResult `json:"voters"`
 	// Error is why a voter was not compared, or why the voters with equal data do not decide.
 	Error string `json:"error,omitempty"`
+	// Copies has the backup of each disputed voter.
+	Copies []model.CopyReport `json:"copies,omitempty"`
 }
 
 type voterResult struct {
@@ -125,7 +127,7 @@ func newVerifyResult(s peer.Status, seen seenMembers) verifyResult {
 			ids = append(ids, f.Member)
 		}
 	}
-	r := verifyResult{Version: 1, Revision: c.Revision, Error: c.Err}
+	r := verifyResult{Version: 1, Revision: c.Revision, Error: c.Err, Copies: copiesIn(s)}
 	for _, id := range ids {
 		v := voterResult{Instance: seen[id].Instance, Member: id, Data: model.DataUnknown}
 		if urls := seen[id].ClientURLs; len(urls) > 0 {
@@ -179,15 +181,19 @@ func (u *ui) verifyResult(r verifyResult, c peer.Cluster, etcdctl string) error 
 	var saves []string
 	for _, v := range r.Voters {
 		rows = append(rows, []string{v.Instance, v.Member.String(), dataWords[v.Data]})
-		if v.Data == model.DataDisputed && !v.Removed {
+		if v.Data == model.DataDisputed && !v.Removed && !agentSaves(r.Copies, v.Member) {
 			saves = append(saves, etcdctl+" "+shell.Command("--endpoints", v.ClientURL, "snapshot", "save", "copy-"+v.Member.String()+".db"))
 		}
 	}
 	if err := table(u.out, []string{"NODE", "MEMBER", "DATA"}, rows); err != nil {
 		return err
 	}
+	if r.Copies != nil {
+		fmt.Fprintln(u.out)
+		u.printCopies(r.Copies)
+	}
 	if saves != nil {
-		fmt.Fprintln(u.out, "\nTo save each copy, run:")
+		fmt.Fprintln(u.out, "\nTo save each copy that has no backup, run:")
 	}
 	for _, command := range saves {
 		fmt.Fprintln(u.out, "  "+clean(command))

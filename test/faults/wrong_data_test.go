@@ -31,6 +31,7 @@ func wrongDataSuites() []suite {
 			{name: "a wrong value on the leader", within: within, smooth: true, run: func(w *world) error { return w.repairsAlone(get(w.Leader(w.ctx))) }},
 			{name: "a wrong value on a follower", within: within, smooth: true, run: func(w *world) error { return w.repairsAlone(w.intactFollower().ID) }},
 		}},
+		takeoverSuite("a shared store", false), takeoverSuite("local stores", true),
 		rightCopySuite, badDiskSuite, coldDatabaseSuite,
 		{name: "wrong data, repair on request", waits: true, cfg: copiesFile(), scenarios: []scenario{
 			{name: "a wrong value on the leader, and both followers replaced", within: 2 * within, run: wrongLeaderStays},
@@ -261,6 +262,9 @@ func noMajority(w *world) error {
 	keep, wrong := w.Host(followers[0]), []*processhosts.Host{w.Host(followers[1]), w.Host(id)}
 	w.changeValue(wrong[0], wrongValue)
 	w.changeValue(wrong[1], otherValue)
+	must(wrong[0].Machine().StopUnit(w.ctx, processhosts.AgentUnit)) // so an operator must save this copy
+	w.exits(5, keep, "verify")
+	must(w.awaitAdvice(keep, `Save the data of `+wrong[0].ID+` by hand`))
 	saves := regexp.MustCompile(`(?m)^  (etcdctl .*)$`).FindAllStringSubmatch(w.exits(5, keep, "verify"), -1)
 	dir := filepath.Join(w.Dir(), "copies")
 	must(os.Mkdir(dir, 0o700))
@@ -269,11 +273,12 @@ func noMajority(w *world) error {
 		cmd.Dir, cmd.Env = dir, []string{"PATH=" + filepath.Dir(w.Binaries().Etcd)}
 		get(cmd.CombinedOutput())
 	}
-	if copies := get(os.ReadDir(dir)); len(copies) != 3 {
-		return fmt.Errorf("the advised commands have saved %d copies, want 3", len(copies))
+	if copies := get(os.ReadDir(dir)); len(copies) != 1 {
+		return fmt.Errorf("the advised commands have saved %d copies, want 1", len(copies))
 	}
+	must(wrong[0].Machine().StartUnit(processhosts.AgentUnit))
 	for _, h := range w.Hosts() {
-		must(w.awaitAdvice(h, `no majority.*\n.*Remove no member`))
+		must(w.awaitAdvice(h, `no majority.*\n.*Remove no member yet. Each copy has a backup`))
 	}
 	return w.rejoinBoth(wrong...)
 }

@@ -238,21 +238,30 @@ func (b *Backups) uploadRunning(ctx context.Context, why backuprules.Purpose, pr
 	s := backup.Snapshot{Cluster: db.Cluster, Member: db.Member, Revision: db.Revision, Users: users, Index: db.Applied, Time: began, Etcd: db.Version, Voters: model.VotersOf(v.Members.Value)}
 	s.HistoryChecked = checked
 	s = s.Suspected(found, db.CorruptAlarm)
-	err = b.Client.ReadSnapshot(ctx, member, func(r io.Reader) (err error) {
-		sent := int64(0)
-		counted := io.TeeReader(r, writerFunc(func(p []byte) (int, error) {
-			sent += int64(len(p))
-			progress(sent, db.Size)
-			return len(p), pace(ctx, began, sent, rate)
-		}))
-		s, err = upload(ctx, counted, s)
-		return err
-	})
+	s, err = b.send(ctx, member, s, rate, upload, func(sent int64) { progress(sent, db.Size) })
 	if err != nil {
 		return backup.Snapshot{}, err
 	}
 	s = s.Suspected(b.findings(), false) // a comparison can have ended during the upload
 	return s, b.publish(ctx, s)
+}
+
+// storeUpload is one of the store's methods for an upload.
+type storeUpload func(context.Context, io.Reader, backup.Snapshot) (backup.Snapshot, error)
+
+// send passes a snapshot of the member at a client URL to the store.
+func (b *Backups) send(ctx context.Context, member string, info backup.Snapshot, rate int64, upload storeUpload, progress func(sent int64)) (s backup.Snapshot, err error) {
+	err = b.Client.ReadSnapshot(ctx, member, func(r io.Reader) (err error) {
+		sent := int64(0)
+		counted := io.TeeReader(r, writerFunc(func(p []byte) (int, error) {
+			sent += int64(len(p))
+			progress(sent)
+			return len(p), pace(ctx, info.Time, sent, rate)
+		}))
+		s, err = upload(ctx, counted, info)
+		return err
+	})
+	return s, err
 }
 
 // publish stores the description of an uploaded snapshot. Only then the upload counts as a backup.

@@ -34,11 +34,17 @@ type turn struct {
 
 // uploadInTurn uploads a snapshot of about this size while no agent with another store takes one.
 func (b *Backups) uploadInTurn(ctx context.Context, size int64) (backup.Snapshot, error) {
-	if b.Claims != nil {
-		v := b.View()
-		defer b.turn.await(ctx, b.Claims(), backuprules.TurnWait(&v, size, b.Rate))()
-	}
+	defer b.awaitTurn(ctx, size)()
 	return b.Upload(ctx, func(int64, int64) {})
+}
+
+// awaitTurn returns when a snapshot of about this size may begin. The caller must call end after it.
+func (b *Backups) awaitTurn(ctx context.Context, size int64) (end func()) {
+	if b.Claims == nil {
+		return func() {}
+	}
+	v := b.View()
+	return b.turn.await(ctx, b.Claims(), backuprules.TurnWait(&v, size, b.Rate))
 }
 
 // await returns when the turn has begun, after the limit, or when ctx ends. The caller must call end.

@@ -5,9 +5,11 @@ import "github.com/quorumd/quorumd/agent/internal/say"
 // The voters have different data.
 var (
 	DataDiffers = warning("DataDiffers", Fails, wrongData, "{text}[ ({error})]", nextStepInStatus).
-			withOwner("Run `quorumd verify`, which shows the state of each copy. If a majority agrees, replace the member whose data is wrong. If none does, remove no member yet: save each copy with `quorumd kubeadm etcdctl --endpoints URL snapshot save FILE`, and choose the copy to keep. `quorumd explain EtcdHasOwner` has the steps to replace a member, and to restore a snapshot.")
+			withOwner("Run `quorumd verify`, which shows the state of each copy. If a majority agrees, replace the member whose data is wrong. If none does, remove no member yet. The command names the backup of each copy. Save a copy that has none with `quorumd kubeadm etcdctl --endpoints URL snapshot save FILE`. Then choose the copy to keep. `quorumd explain EtcdHasOwner` has the steps to replace a member, and to restore a snapshot.")
 	CheckLastCopy   = decide("Check that {node} runs, because its copy can be the right one. If it is lost, continue with another copy, with the steps in", explain+"DataDiffers")
-	ChooseCopy      = decide("Remove no member. Save each copy with etcdctl snapshot save, and then choose one, with the steps in", explain+"DataDiffers")
+	ChooseCopy      = decide("Remove no member yet. Each copy has a backup. Choose one, with the steps in", explain+"DataDiffers")
+	AwaitCopies     = decide("Remove no member while the agents save each copy. Then choose one, with the steps in", explain+"DataDiffers")
+	SaveCopies      = decide("Remove no member. Save the data of {nodes} by hand, and then choose a copy, with the steps in", explain+"DataDiffers")
 	NoRightData     = decide("No voter with the right data is left. Restore a backup, with the steps in", explain+"DataDiffers")
 	AgreeFirst      = decide("No repair begins until the agents agree about their nodes and their cluster. Correct that first, with the steps in", given)
 	AwaitRepair     = wait("Wait, because the agent on {node} archives its data, and joins again")

@@ -71,7 +71,7 @@ func repairStep(a *adviser) model.NextStep {
 	}
 	switch {
 	case p.DisputedVoters() != nil:
-		return a.Advise(problem.ChooseCopy)
+		return chooseCopy(a)
 	case len(wrong) == len(p.VotersNow()):
 		return a.Advise(problem.NoRightData)
 	}
@@ -97,6 +97,23 @@ func repairStep(a *adviser) model.NextStep {
 	default:
 		return a.about(v, problem.Repair)
 	}
+}
+
+// chooseCopy returns the advice for a dispute. An operator saves only the copies that the agents do not.
+func chooseCopy(a *adviser) model.NextStep {
+	step := problem.ChooseCopy
+	var unsaved []model.Voter
+	for _, c := range verify.Copies(a.Pass) {
+		if c.Err != "" {
+			unsaved = append(unsaved, model.Voter{Member: c.Member, Instance: c.Instance})
+		} else if c.Backup == "" {
+			step = problem.AwaitCopies
+		}
+	}
+	if unsaved != nil {
+		return a.Advise(problem.SaveCopies, know.VoterNames(unsaved))
+	}
+	return a.Advise(step)
 }
 
 // releaseForRepair returns the advice for an operator's slot that delays a repair.

@@ -11,7 +11,7 @@ import (
 func Report(p *know.Pass) model.VerifyReport {
 	t := p.State.Verify
 	return model.VerifyReport{Findings: t.Findings, Own: t.Own.Rebased(p.Now, zeroTime), Comparing: t.Running, Rejoins: Rejoins(p), Released: disrupt.RefusedRelease(p),
-		Repaired: WasRepaired(p), Refusal: Refusal(p)}
+		Repaired: WasRepaired(p), Refusal: Refusal(p), Copy: ownCopy(p)}
 }
 
 // ReportOf returns what the agent of a voter has recently reported about the data, or zero.

@@ -44,6 +44,7 @@ func Track(p *know.Pass) {
 	t.BusySince = know.TrackSince(t.BusySince, p.Now, t.Running || otherCompares(p))
 	t.MismatchSince = know.TrackSince(t.MismatchSince, p.Now, revisionsMismatch(p))
 	trackRejoin(p)
+	trackDispute(p)
 }
 
 func addReport(p *know.Pass, r model.ComparisonReport) {
@@ -141,6 +142,7 @@ func saveFindings(p *know.Pass) (model.Verdict, bool) {
 	if p.View.Record.Instance != p.View.Self.Instance || deletesWithoutList || slices.EqualFunc(want, rec.Findings, sameState) {
 		return model.Verdict{}, false
 	}
+	keepDisputes(want, rec.Findings)
 	rec.Findings = want
 	save := model.WriteRecord{Why: "data compared", Record: rec}
 	// A disk that refuses the record must not delay the repair.

@@ -16,6 +16,9 @@ func Decide(p *know.Pass) model.Verdict {
 	compareIfDue(p)
 	ver := nextStep(p)
 	ver.Tasks = append(ver.Tasks, watchObstacles(p)...)
+	if task, due := copyTask(p); due {
+		ver.Tasks = append(ver.Tasks, task)
+	}
 	return ver
 }
 
