@@ -2,6 +2,7 @@ package sim
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -10,8 +11,8 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// BackupsContinue requires that a healthy cluster has a backup of the last three intervals, if the
-// agent of any voter can make one.
+// BackupsContinue requires that a healthy cluster has a backup of the last three intervals in each store to
+// which the agent of a voter can upload.
 const BackupsContinue Invariant = "BackupsContinue"
 
 // uploadFault is what prevents the regular backups of one machine.
@@ -81,7 +82,8 @@ func (a *agent) backUpRegularly(d model.Backup, runs func() bool) {
 // uploadIfDue returns the time of the backup that it has made or found, and whether a found one has all data.
 func (a *agent) uploadIfDue(c *cluster) (newest time.Time, unchanged bool, err error) {
 	w, now := a.w, a.m.clock()
-	if stored := w.backups.newest(c.id); stored.of != nil { // no simulated backup has a mark
+	own := func(b storedBackup) bool { return b.of.id == c.id && b.in == a.m.storeID() }
+	if stored := w.backups.newestOf(own); stored.of != nil { // no simulated backup has a mark
 		previous := a.read(stored)
 		unchanged = previous.Unchanged(c.revisionAt(c.committed(w.now)), simulatedUsers)
 		if !backuprules.IsDue(previous.Time, unchanged, now, w.cfg.BackupEvery) {
@@ -110,7 +112,7 @@ func (a *agent) uploadSnapshot(c *cluster) error {
 	a.reportUse("a backup")
 	a.recordOwnCluster(c)
 	a.w.backups.add(c, c.committed(a.w.now), m.copy(), false, m.clock())
-	a.w.backups.last().purpose = why
+	a.w.backups.last().purpose, a.w.backups.last().in = why, m.storeID()
 	return nil
 }
 
@@ -156,17 +158,18 @@ func (w *world) checkBackups() {
 	if c == nil || w.cfg.BackupEvery == 0 {
 		return
 	}
-	able := slices.ContainsFunc(w.notTerminated(), func(m *machine) bool {
+	for _, m := range w.notTerminated() {
 		own, e := m.voter()
-		votes := own == c && e != nil
-		return votes && m.agent != nil && w.backups.uploadFault(m) == uploadsWork
-	})
-	recent := slices.ContainsFunc(w.backups.all, func(b storedBackup) bool { return b.of == c && w.now-b.at <= 3*w.cfg.BackupEvery })
-	if able {
-		w.checkLog(c)
-	}
-	if able && !recent {
-		w.check.fail(w.now, BackupsContinue, "cluster %s has no backup of the last %s, although an agent can make one", c.id, 3*w.cfg.BackupEvery)
+		if votes := own == c && e != nil; !votes || m.agent == nil || w.backups.uploadFault(m) != uploadsWork {
+			continue
+		}
+		w.checkLog(c, m.storeID())
+		recent := func(b storedBackup) bool {
+			return b.of == c && b.in == m.storeID() && w.now-b.at <= 3*w.cfg.BackupEvery
+		}
+		if !slices.ContainsFunc(w.backups.all, recent) {
+			w.check.fail(w.now, BackupsContinue, "cluster %s has no backup of the last %s in the store of %s, although that agent can make one", c.id, 3*w.cfg.BackupEvery, m.id)
+		}
 	}
 }
 
@@ -175,6 +178,7 @@ func backupVariants() []Variant {
 	return []Variant{
 		{Name: "backups left to an agent that is down", Invariant: BackupsContinue, Decide: onlyFirst(model.Backup{})},
 		{Name: "backups left to an agent that hangs", Invariant: BackupsContinue, View: allBackupsWork},
+		{Name: "backups left to an agent with another store", Invariant: BackupsContinue, View: oneStore},
 		{Name: "each backup counts as new", Invariant: BackupsContinue, Backup: func(b *backuprules.Backup, now time.Time) { b.Time = now }},
 	}
 }
@@ -201,4 +205,13 @@ func allBackupsWork(_ model.Config, v *model.View) {
 		peers[id] = f
 	}
 	v.Peers = peers
+}
+
+// oneStore takes the stores of all nodes for the same one.
+func oneStore(_ model.Config, v *model.View) {
+	v.Peers = maps.Clone(v.Peers)
+	for id, f := range v.Peers {
+		f.Value.StoreUse = v.StoreUse
+		v.Peers[id] = f
+	}
 }

@@ -97,6 +97,7 @@ func (m *machine) startAgent() {
 	}
 	a := &agent{Core: core.New(cfg, time.Second, self, m.disk.record, m.clock()), w: m.w, m: m, alive: true,
 		tasks: map[model.Task]int{}, queued: map[bool]*cluster{}, calmActions: map[string]int{}, answers: map[string]func(model.AnswerRequest, bool){}}
+	a.View.StoreUse.ID = m.storeID()
 	a.Next, a.requests = a.decide, map[string]model.RequestKind{}
 	if m.disk.record.Instance == m.id {
 		a.informed.received = m.disk.evidence

@@ -395,7 +395,7 @@ func (a *agent) observePeers(began time.Time) func() bool {
 func (m *machine) publish() model.Peer {
 	p := model.Peer{
 		Instance: m.id, Boot: m.agent.View.Self.Boot, PeerURL: m.peerURL(), ClientURL: m.clientURL(),
-		HasData: m.unmounted || !m.disk.data.empty(), DataCluster: m.dataDir().Cluster, Space: m.agent.space,
+		HasData: m.unmounted || !m.disk.data.empty(), DataCluster: m.dataDir().Cluster, Space: m.agent.space, StoreUse: m.agent.View.StoreUse,
 		BackupRole: m.agent.backupRole, Backup: m.agent.View.Backup.AgeAt(m.clock()), Verify: m.agent.verifyReport(), Origin: m.agent.origin(),
 		NoBackupRoom: m.agent.View.NoBackupRoom, Crashes: m.disk.crashes, Opinion: m.agent.opinion, Fault: m.agent.summary.Fault,
 		Links: m.agent.linkReport(), Breaks: m.agent.View.Breaks, Vitals: m.agent.vitalsReport(), Readiness: m.agent.readiness, Log: model.LogReportOf(&m.agent.View, m.agent.logRole, m.clock()),

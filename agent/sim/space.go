@@ -38,8 +38,8 @@ type space struct {
 // spaceWorld has the settings of a world's disks.
 type spaceWorld struct {
 	size int64 // 0 for largeDisk
-	// localStore reports whether each upload takes space on the disk of its machine. Apart from that, the store
-	// stays one that all machines can read, and it lists the backups that an agent has deleted.
+	// localStore reports whether each upload takes space on the disk of its machine. The store
+	// still lists the backups that an agent has deleted.
 	localStore bool
 	retention  bool
 	segment    int64 // the size of one upload of the log
@@ -135,7 +135,7 @@ func (w *world) scheduleSpace() {
 
 // useSmallDisks changes the size of all disks until the faults stop.
 func (w *world) useSmallDisks(s spaceWorld) {
-	w.space = s
+	w.space, w.backups.separate = s, s.localStore
 	var tick func()
 	tick = func() {
 		if w.calm {

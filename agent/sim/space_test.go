@@ -19,6 +19,7 @@ func withLocalBackups(w *world, gib int64, retention bool, segment int64) {
 }
 
 var (
+	eachNodeHasStore   = scene{3, func(w *world) { withLocalBackups(w, 24, true, 1<<20) }, func(w *world, _ []*machine) { w.wait(time.Hour); w.checkBackups() }}
 	snapshotsFillDisks = scene{3, func(w *world) { withLocalBackups(w, 8, false, 0) }, func(w *world, _ []*machine) { w.wait(6 * time.Hour) }}
 	logFillsDisks      = scene{3, func(w *world) { withLocalBackups(w, 8, true, 900<<20) }, func(w *world, _ []*machine) { w.wait(2 * time.Hour) }}
 )
@@ -48,7 +49,7 @@ func TestSpaceStories(t *testing.T) {
 	t.Parallel()
 	broken := Variant{Name: "free space ignored", Disk: ignoreFreeSpace}
 	checkStories(t, []story{{
-		name: "backups that must stay fill one disk after the other", voters: 3, broken: broken,
+		name: "backups that must stay fill each disk", voters: 3, broken: broken,
 		before: func(w *world) error { withLocalBackups(w, 8, false, 0); return nil },
 		play: func(w *world, all []*machine) error {
 			err := errors.Join(w.allWarn(false), w.within(2*time.Hour, "a disk without room", func() bool {

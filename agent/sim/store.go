@@ -29,12 +29,16 @@ type backupStore struct {
 	faults map[model.InstanceID]uploadFault
 	// needed reports whether all instances were lost, so that the cluster must continue with a backup.
 	needed bool
+	// separate reports whether each machine uploads to its own store. A recovery still reads all of them, as if
+	// an operator had copied the files.
+	separate bool
 }
 
 // storedBackup is a backup of a cluster. It contains the log entries up to Index.
 type storedBackup struct {
 	model.FoundBackup
 	of       *cluster
+	in       string        // see storeID
 	at       time.Duration // when the backup was stored
 	revision int64
 	data     Copy
@@ -133,6 +137,7 @@ func (a *agent) endLastBackup(d model.Backup, began time.Time, runs func() bool)
 		}
 		index := m.snapshot().data.index
 		store.add(c, index, m.copy(), d.Final, began)
+		store.last().in = m.storeID()
 		store.last().purpose, store.last().stopped = backuprules.LastData, stopped
 		a.logf("stores a last backup of cluster %s (final: %t), up to %d of %d", c.id, d.Final, index, c.index)
 	}
@@ -173,9 +178,21 @@ func (s *backupStore) find(id model.ClusterID, by model.InstanceID) (model.Resul
 	return s.w.log.withLog(s.newest(id)), nil
 }
 
-func (s *backupStore) newest(id model.ClusterID) (newest storedBackup) {
+// storeID returns the id of the machine's own store, or "" for the shared one.
+func (m *machine) storeID() string {
+	if !m.w.backups.separate {
+		return ""
+	}
+	return string(m.id)
+}
+
+func (s *backupStore) newest(id model.ClusterID) storedBackup {
+	return s.newestOf(func(b storedBackup) bool { return b.of.id == id })
+}
+
+func (s *backupStore) newestOf(wanted func(storedBackup) bool) (newest storedBackup) {
 	for _, b := range s.all {
-		if b.of.id != id {
+		if !wanted(b) {
 			continue
 		}
 		winsTie := b.Final || !newest.Final

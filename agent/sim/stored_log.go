@@ -16,8 +16,8 @@ const (
 	// LogUsed requires that a recovery has all of the stored log that a replay can confirm, unless an operator
 	// has named a snapshot, or the survivor could not read the store.
 	LogUsed Invariant = "LogUsed"
-	// LogContinues requires that the store can restore a recent entry of a healthy cluster, if the agent of any
-	// voter can upload the log.
+	// LogContinues requires that each store can restore a recent entry of a healthy cluster, if the agent of any
+	// voter can upload the log to it.
 	LogContinues Invariant = "LogContinues"
 )
 
@@ -57,6 +57,7 @@ type storedLog struct {
 // logRange is a part of a cluster's log without a gap.
 type logRange struct {
 	of    *cluster
+	in    string // see storeID
 	first uint64
 	marks []logMark
 	// began and replaced are by the clocks of the machines that began this range and the next one.
@@ -99,9 +100,9 @@ func (w *world) planLog() {
 }
 
 // newestRange returns the range that an uploader continues, or nil.
-func (l *storedLog) newestRange(c *cluster) *logRange {
+func (l *storedLog) newestRange(c *cluster, store string) *logRange {
 	for _, r := range slices.Backward(l.ranges) {
-		if r.of == c {
+		if r.of == c && r.in == store {
 			return r
 		}
 	}
@@ -111,7 +112,7 @@ func (l *storedLog) newestRange(c *cluster) *logRange {
 // after returns the segments that really follow a backup. The checks use it, so it asks no rule.
 func (l *storedLog) after(b storedBackup) (marks []logMark) {
 	for _, r := range l.ranges {
-		if r.of != b.of || b.Final {
+		if r.of != b.of || r.in != b.in || b.Final {
 			continue
 		}
 		continuesBackup := r.first <= b.Index+1 && r.end().Index > b.Index
@@ -126,7 +127,7 @@ func (l *storedLog) after(b storedBackup) (marks []logMark) {
 func (l *storedLog) withLog(b storedBackup) model.FoundBackup {
 	var best backuprules.Range
 	for _, r := range slices.Backward(l.ranges) {
-		if r.of == b.of && r.forRules().Extends(b.forRules(), best) {
+		if r.of == b.of && r.in == b.in && r.forRules().Extends(b.forRules(), best) {
 			best = r.forRules()
 		}
 	}
@@ -191,7 +192,7 @@ func (a *agent) uploadLog(first bool, runs func() bool) {
 	}
 	if err == nil && a.uploader.restorable {
 		a.View.Log = model.KnownBackup{Cluster: c.id, Taken: now, Current: now}
-		a.checkSaved(w.log.newestRange(c))
+		a.checkSaved(w.log.newestRange(c, m.storeID()))
 	}
 	before := a.View.Outcomes[model.LogKey]
 	r, pause := a.RecordOutcome(model.LogKey, now, now, nil, err), w.cfg.LogEvery
@@ -208,7 +209,7 @@ func (a *agent) uploadLog(first bool, runs func() bool) {
 // storeSegment continues the stored log, or begins a new range.
 func (a *agent) storeSegment(c *cluster, takesOver bool) (err error) {
 	w, m, l := a.w, a.m, &a.w.log
-	newest, index := l.newestRange(c), c.committed(w.now)
+	newest, index := l.newestRange(c, m.storeID()), c.committed(w.now)
 	r, cause := newest, backuprules.NoCause
 	if !backuprules.UploadsLog(a.ownData()) {
 		return errDataDiffers
@@ -221,7 +222,7 @@ func (a *agent) storeSegment(c *cluster, takesOver bool) (err error) {
 		cause = a.checkStore(newest)
 	}
 	if cause != backuprules.NoCause {
-		r = &logRange{of: c, first: index, began: m.clock(), lacking: map[model.InstanceID]bool{}}
+		r = &logRange{of: c, in: m.storeID(), first: index, began: m.clock(), lacking: map[model.InstanceID]bool{}}
 	}
 	if takesOver || r != newest {
 		err = a.beginUploads(r)
@@ -259,7 +260,7 @@ func (a *agent) takeOver(r *logRange) (cause backuprules.Cause, _ error) {
 	if cause = backuprules.AtStart(r.forRules(), a.m.clock()); cause != backuprules.NoCause || !lacks {
 		return cause, nil
 	}
-	wait := backuprules.GapWait
+	wait := backuprules.GapWaitOf(&a.View, backuprules.GapWait)
 	if v := w.opt.Variant; v != nil && v.GapWait != 0 {
 		wait = v.GapWait
 	}
@@ -290,14 +291,14 @@ func (a *agent) publishLogRole(role model.BackupRole) {
 }
 
 // checkLog checks LogContinues for a cluster that has been healthy for a long time.
-func (w *world) checkLog(c *cluster) {
-	r := w.log.newestRange(c)
+func (w *world) checkLog(c *cluster, store string) {
+	r := w.log.newestRange(c, store)
 	limit := 4 * w.cfg.LogEvery
 	lags := func() bool { return r.end().Index < c.committed(w.now-limit) && w.now-r.end().at > limit }
 	if limit != 0 && (r == nil || lags()) {
 		w.check.fail(w.now, LogContinues, "the store lacks the log of cluster %s of the last %s, although an agent can upload it", c.id, limit)
 	}
-	reaches := func(b storedBackup) bool { return b.of == c && b.Index+1 >= r.first }
+	reaches := func(b storedBackup) bool { return b.of == c && b.in == store && b.Index+1 >= r.first }
 	if r != nil && !slices.ContainsFunc(w.backups.all, reaches) {
 		w.check.fail(w.now, LogContinues, "no backup of cluster %s reaches its stored log, which begins at %d", c.id, r.first)
 	}

@@ -22,7 +22,8 @@ func (w *world) loseSegment(r *logRange) {
 // baseOf returns the newest base that the agent finds for a range. The store keeps the last data of nodes apart.
 func (a *agent) baseOf(r *logRange) (base backuprules.Backup, found bool) {
 	for _, b := range a.w.backups.all {
-		if seen := a.read(b); b.of == r.of && b.purpose != backuprules.LastData && r.forRules().IsBase(seen) && seen.Index >= base.Index {
+		nextToRange := b.of == r.of && b.in == r.in
+		if seen := a.read(b); nextToRange && b.purpose != backuprules.LastData && r.forRules().IsBase(seen) && seen.Index >= base.Index {
 			base, found = seen, true
 		}
 	}
@@ -86,7 +87,7 @@ func (a *agent) checkSaved(r *logRange) {
 		return
 	}
 	restores := func(b storedBackup) bool {
-		reachesRange := b.of == r.of && b.Index+1 >= r.first
+		reachesRange := b.of == r.of && b.in == r.in && b.Index+1 >= r.first
 		return reachesRange && !slices.ContainsFunc(r.marks, func(m logMark) bool { return m.missing && m.Index > b.Index })
 	}
 	if !slices.ContainsFunc(w.backups.all, restores) {

@@ -9,7 +9,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-func segmentIsLost(w *world) { w.loseSegment(w.log.newestRange(w.current())) }
+func segmentIsLost(w *world) { w.loseSegment(w.log.newestRange(w.current(), "")) }
 
 // storeIsEmptied keeps the ranges, because an agent that uploads does not notice that their directories are gone.
 func storeIsEmptied(w *world) {

@@ -28,7 +28,7 @@ var (
 	}}
 	// No member has the entry with which the log continues.
 	logHasGap = scene{3, withStoredLog, func(w *world, all []*machine) {
-		r := w.log.newestRange(w.current())
+		r := w.log.newestRange(w.current(), "")
 		for _, m := range all {
 			m.skew, r.lacking[m.id] = 10*time.Minute, true // no clock is behind the range
 		}
@@ -40,7 +40,7 @@ var (
 // log. If damaged is true, a segment before the survivor's last entry is useless.
 func survivorBehindLog(damaged bool) scene {
 	return scene{3, withStoredLog, func(w *world, all []*machine) {
-		r := w.log.newestRange(w.current())
+		r := w.log.newestRange(w.current(), "")
 		r.marks[len(r.marks)-2].damaged = damaged
 		if all[1].agent.backupRole.Makes() { // the next node can make a snapshot at once
 			all[1], all[2] = all[2], all[1]

@@ -17,6 +17,7 @@ var caughtIn = map[string]*scene{
 	"all other voters treated as healthy":                    &nodeLeavesNextToHungVoter,
 	"attempts not counted":                                   &electionsFailForHours,
 	"backups left to an agent that hangs":                    new(backupScene(1, uploadHangs)),
+	"backups left to an agent with another store":            &eachNodeHasStore,
 	"backups left to an agent that is down":                  new(backupScene(1, agentIsDown)),
 	"each backup counts as new":                              new(backupScene(1, func(*world, *machine) {})),
 	"backups ignore the free space":                          &snapshotsFillDisks,
