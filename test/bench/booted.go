@@ -18,6 +18,11 @@ import (
 // measureBooted measures idle agents on hosts that have booted the user data of quorumd init. The package
 // test/e2e has these hosts, so its test TestIdleHosts takes the samples.
 func measureBooted(ctx context.Context, b *bench) error {
+	return b.idleHosts(ctx, "booted", "TestIdleHosts")
+}
+
+// idleHosts adds the rows of a part from a test of test/e2e.
+func (b *bench) idleHosts(ctx context.Context, part, test string) error {
 	if os.Geteuid() != 0 {
 		return errors.New("systemd hosts need root: run the benchmark with sudo, or choose other parts with --parts")
 	}
@@ -35,8 +40,8 @@ func measureBooted(ctx context.Context, b *bench) error {
 		return err
 	}
 	report := filepath.Join(dir, "usage.json")
-	b.say("booted: booting three hosts, and measuring them for %s", b.idle)
-	cmd := exec.CommandContext(ctx, "make", "-C", root, "systems-check", "RUN=^TestIdleHosts$$", fmt.Sprintf("FLAGS=-idle %s -idle-report %s", b.idle, report))
+	b.say("%s: booting three hosts, and measuring them for %s", part, b.idle)
+	cmd := exec.CommandContext(ctx, "make", "-C", root, "systems-check", "RUN=^"+test+"$$", fmt.Sprintf("FLAGS=-idle %s -idle-report %s", b.idle, report))
 	cmd.Env = append(os.Environ(), "QUORUMD_E2E_AGENT="+agent)
 	out, err := cmd.CombinedOutput()
 	data, missing := os.ReadFile(report)
@@ -50,10 +55,10 @@ func measureBooted(ctx context.Context, b *bench) error {
 		share, kept, resident = append(share, h.AgentSeconds/h.EtcdSeconds), append(kept, h.UnreclaimableKiB/1024), append(resident, h.ResidentKiB/1024)
 	}
 	// The limits apply to each node. A follower has the highest share, because the leader's etcd has more work.
-	b.add("booted", "CPU time of an agent, in percent of one core", "%", agents)
-	b.add("booted", "CPU time of etcd, in percent of one core", "%", etcds)
-	b.add("booted", "CPU time of an agent, compared with the etcd on its node, highest of three nodes", "x", []float64{slices.Max(share)}).atMost(1.0 / 3)
-	b.add("booted", "memory of an agent that the kernel cannot reclaim, highest of three nodes", "MiB", []float64{slices.Max(kept)}).atMost(25)
-	b.add("booted", "resident memory of an agent, highest of three nodes", "MiB", []float64{slices.Max(resident)})
+	b.add(part, "CPU time of an agent, in percent of one core", "%", agents)
+	b.add(part, "CPU time of etcd, in percent of one core", "%", etcds)
+	b.add(part, "CPU time of an agent, compared with the etcd on its node, highest of three nodes", "x", []float64{slices.Max(share)}).atMost(1.0 / 3)
+	b.add(part, "memory of an agent that the kernel cannot reclaim, highest of three nodes", "MiB", []float64{slices.Max(kept)}).atMost(25)
+	b.add(part, "resident memory of an agent, highest of three nodes", "MiB", []float64{slices.Max(resident)})
 	return nil
 }

@@ -81,9 +81,8 @@ func (u *updates) run(ctx context.Context, n, writers int, pause time.Duration) 
 }
 
 // withAndWithoutLog runs f with two equal fleets, of which only the one with the index logged uploads
-// its log. Their data is in memory, so that the disk hides no difference. Each has one member, as a
-// machine has in production. Three members at this rate would leave two cores no idle time.
-func (b *bench) withAndWithoutLog(ctx context.Context, logged int, change func(*processhosts.Config), f func(uploading *processhosts.Fleet, with, without *updates) error) (err error) {
+// its log. Their data is in memory, so that the disk hides no difference.
+func (b *bench) withAndWithoutLog(ctx context.Context, members, logged int, change func(*processhosts.Config), f func(uploading *processhosts.Fleet, with, without *updates) error) (err error) {
 	var fleets [2]*processhosts.Fleet
 	var writes [2]*updates
 	for i := range fleets {
@@ -96,7 +95,7 @@ func (b *bench) withAndWithoutLog(ctx context.Context, logged int, change func(*
 			return err
 		}
 		defer os.RemoveAll(dir)
-		fleets[i], err = b.launchAs(ctx, 1, func(c *processhosts.Config) {
+		fleets[i], err = b.launchAs(ctx, members, func(c *processhosts.Config) {
 			change(c)
 			c.Dir, c.AgentEnv = dir, append(c.AgentEnv, "QUORUMD_BACKUP_EVERY=24h", "QUORUMD_BACKUP_LOG_EVERY="+every)
 			c.EtcdEnv = append(c.EtcdEnv, "ETCD_SNAPSHOT_COUNT=10000")
@@ -123,11 +122,7 @@ func awaitLog(ctx context.Context, f *processhosts.Fleet) (uploader *processhost
 	defer cancel()
 	err = fleetcheck.Until(ctx, time.Second, "the upload of the log", func(ctx context.Context) error {
 		for _, uploader = range f.Hosts() {
-			s, err := f.Status(ctx, uploader.ID)
-			if err != nil || s.Backups == nil || s.Backups.Log == nil {
-				continue
-			}
-			if l := s.Backups.Log; l.Role == model.BackupsWorking && l.Uploaded != nil && l.Uploaded.CurrentSeconds+s.AgeSeconds < time.Since(began).Seconds()-1 {
+			if hasUploaded(ctx, f, uploader, began) {
 				return nil
 			}
 		}
@@ -136,43 +131,60 @@ func awaitLog(ctx context.Context, f *processhosts.Fleet) (uploader *processhost
 	return uploader, err
 }
 
-// turn writes for three seconds, and returns the median duration in the last two. The uploader reads the
-// log once in a second, so the first second has the work of the turn before.
-func (u *updates) turn(ctx context.Context) (float64, error) {
-	took, err := u.run(ctx, 3*logRate, logWriters, time.Second/logRate)
-	return quantile(took[logRate:], 0.5), err
+// hasUploaded reports whether the agent of a host has stored all writes up to a time.
+func hasUploaded(ctx context.Context, f *processhosts.Fleet, h *processhosts.Host, upTo time.Time) bool {
+	s, err := f.Status(ctx, h.ID)
+	if err != nil || s.Backups == nil || s.Backups.Log == nil {
+		return false
+	}
+	l := s.Backups.Log
+	return l.Role == model.BackupsWorking && l.Uploaded != nil && l.Uploaded.CurrentSeconds+s.AgeSeconds < time.Since(upTo).Seconds()-1
 }
 
-// measureLog writes to a cluster that uploads its log to S3, and to one that does not. The turns are
-// short, because the speed of the machine drifts. Two equal clusters differ, too, so each sample has a new pair.
+// turn writes for three seconds, and returns the median duration in the last two. The uploader reads the
+// log once in a second, so the first second has the work of the turn before.
+func (u *updates) turn(ctx context.Context, rate int) (float64, error) {
+	took, err := u.run(ctx, 3*rate, logWriters, time.Second/time.Duration(rate))
+	return quantile(took[rate:], 0.5), err
+}
+
+// measureLog writes to a cluster that uploads its log to S3, and to one that does not. Each has one member, as a
+// machine has in production.
 func measureLog(ctx context.Context, b *bench) error {
 	s3URL, err := s3proc.Run(ctx, b.progress)
 	if err != nil {
 		return err
 	}
+	return b.compareLog(ctx, "log", 1, allFeatures(s3URL), b.measureUploader)
+}
+
+// compareLog adds the rows of a part, and calls last with the last fleet that uploads. The members share logRate,
+// because two cores would otherwise have no idle time. The turns are short, because the speed of the machine
+// drifts. Two equal clusters differ, too, so each sample has a new pair.
+func (b *bench) compareLog(ctx context.Context, part string, members int, change func(*processhosts.Config), last func(context.Context, *processhosts.Fleet, *updates) error) error {
 	var usual, more []float64
 	for pair := range b.samples {
-		err := b.withAndWithoutLog(ctx, pair%2, allFeatures(s3URL), func(f *processhosts.Fleet, with, without *updates) error {
+		err := b.withAndWithoutLog(ctx, members, pair%2, change, func(f *processhosts.Fleet, with, without *updates) error {
 			for range logTurns {
-				base, errBase := without.turn(ctx)
-				logged, err := with.turn(ctx)
+				base, errBase := without.turn(ctx, logRate/members)
+				logged, err := with.turn(ctx, logRate/members)
 				if err := errors.Join(errBase, err); err != nil {
 					return err
 				}
-				b.say("log: pair %d of %d: median write %.3f ms without the log, %.3f ms with it", pair+1, b.samples, base, logged)
+				b.say("%s: pair %d of %d: median write %.3f ms without the log, %.3f ms with it", part, pair+1, b.samples, base, logged)
 				usual, more = append(usual, base), append(more, 100*(logged/base-1))
 			}
 			if pair < b.samples-1 {
 				return nil
 			}
-			return b.measureUploader(ctx, f, with)
+			return last(ctx, f, with)
 		})
 		if err != nil {
 			return err
 		}
 	}
-	b.add("log", "median write without the log", "ms", usual)
-	b.add("log", "how much longer a write takes with the log", "%", more).atMost(5)
+	b.add(part, "median write without the log", "ms", usual)
+	b.add(part, "how much longer a write takes with the log", "%", more).atMost(5)
 	return nil
 }
 
@@ -207,7 +219,7 @@ func (b *bench) measureUploader(ctx context.Context, f *processhosts.Fleet, u *u
 // must keep their order, so it makes one after the other.
 func measureReplay(ctx context.Context, b *bench) error {
 	n := int(b.scaled(20_000))
-	return b.withAndWithoutLog(ctx, 0, func(c *processhosts.Config) { c.Backups = true }, func(f *processhosts.Fleet, with, without *updates) error {
+	return b.withAndWithoutLog(ctx, 1, 0, func(c *processhosts.Config) { c.Backups = true }, func(f *processhosts.Fleet, with, without *updates) error {
 		first, _, err := with.write(ctx)
 		for _, writes := range []int{n, 9 * n} {
 			if err == nil {

@@ -31,6 +31,8 @@
 //	full     how long a cluster with full databases refuses writes after a compaction
 //	backup   how much longer a write takes while an agent uploads a backup
 //	log      how much longer a write takes while an agent uploads etcd's log; that agent's memory
+//	local-idle, local-backup, local-log
+//	         like booted, backup and log, and with their flags, but each of three members has its own store
 //	replay   how long a replay of the log takes, compared with the same writes of a client
 //	history  how the time and the memory of quorumd backup history grow with the log
 //	undelete how the time of quorumd backup undelete grows; whether 100,000 keys cause an election
@@ -126,6 +128,9 @@ var parts = []struct {
 	{"full", measureFull},
 	{"backup", measureBackup},
 	{"log", measureLog},
+	{"local-idle", measureLocalIdle},
+	{"local-backup", measureLocalBackup},
+	{"local-log", measureLocalLog},
 	{"replay", measureReplay},
 	{"history", measureHistory},
 	{"undelete", measureUndelete},

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -12,12 +11,11 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/test/world/distros"
-	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 var (
-	idleFor    = flag.Duration("idle", 2*time.Minute, "how long TestIdleHosts measures")
-	idleReport = flag.String("idle-report", "", "file to which TestIdleHosts writes its figures as JSON")
+	idleFor    = flag.Duration("idle", 2*time.Minute, "how long TestIdleHosts and TestIdleMachines measure")
+	idleReport = flag.String("idle-report", "", "file to which these tests write their figures as JSON")
 )
 
 // hostUsage is what the agent and the etcd of a host have used. test/bench reads it.
@@ -34,12 +32,6 @@ const usageScript = `agent=$(systemctl show --value --property=MainPID quorumd);
 for p in $agent $etcd; do awk '{print ($14+$15+$16+$17)/100}' /proc/$p/stat; done
 awk '/^(RssAnon|RssShmem|VmPTE):/ {kept += $2} /^VmRSS:/ {all = $2} END {print kept, all}' /proc/$agent/status`
 
-func (f *Fleet) usageOf(ctx context.Context, h *systemdlab.Host) (u hostUsage) {
-	_, err := fmt.Sscan(f.exec(ctx, h, "sh", "-ec", usageScript), &u.agentPID, &u.etcdPID, &u.AgentSeconds, &u.EtcdSeconds, &u.UnreclaimableKiB, &u.ResidentKiB)
-	f.must(err)
-	return u
-}
-
 // TestIdleHosts boots the user data of quorumd init, and measures the idle agents for test/bench.
 func TestIdleHosts(t *testing.T) {
 	f := newIssued(t, Config{System: distros.Flatcar, UserData: func(f *Fleet) []byte { return f.initUserData("") }})
@@ -47,25 +39,54 @@ func TestIdleHosts(t *testing.T) {
 	ctx, all := f.Within(*idleFor+2*forOneChange), f.allHosts()
 	f.Writer.Stop()
 	f.awaitQuorumd(ctx, all[0], "snapshots/", "backup", "list")
-	f.StopChecks()               // their requests would count as work of etcd and of the agents
-	time.Sleep(30 * time.Second) // the agents have more work in the first seconds of a cluster
-	var usage []hostUsage
+	f.StopChecks() // their requests would count as work of etcd and of the agents
+	measureIdle(t, len(all), func(i int) string { return f.exec(ctx, all[i], "sh", "-ec", usageScript) })
 	for _, h := range all {
-		usage = append(usage, f.usageOf(ctx, h))
-	}
-	time.Sleep(*idleFor)
-	for i, h := range all {
-		was, is := usage[i], f.usageOf(ctx, h)
-		if is.agentPID != was.agentPID || is.etcdPID != was.etcdPID {
-			t.Errorf("the agent or the etcd of %s ended while it was idle", h.Name())
-		}
-		is.AgentSeconds, is.EtcdSeconds = is.AgentSeconds-was.AgentSeconds, is.EtcdSeconds-was.EtcdSeconds
-		usage[i] = is
 		f.awaitQuorumd(ctx, h, "etcd OK: 3 of 3", "status")
 	}
+}
+
+// TestIdleMachines is like TestIdleHosts for quorumd init --nodes, so each agent has its own store.
+func TestIdleMachines(t *testing.T) {
+	s := startEmptyMachines(t)
+	s.installByScript(s.all)
+	for _, m := range s.all {
+		m.await("quorumd backup list --log && quorumd backup list | grep snapshots/")
+	}
+	measureIdle(t, len(s.all), func(i int) string { return s.all[i].run(usageScript) })
+	for _, m := range s.all {
+		m.await("quorumd status | grep '^etcd OK: 3 of 3'")
+	}
+}
+
+// measureIdle writes the report. The function read returns the output of usageScript on a host.
+func measureIdle(t *testing.T, hosts int, read func(host int) string) {
+	readAll := func() []hostUsage {
+		all := make([]hostUsage, hosts)
+		for i := range all {
+			u := &all[i]
+			if _, err := fmt.Sscan(read(i), &u.agentPID, &u.etcdPID, &u.AgentSeconds, &u.EtcdSeconds, &u.UnreclaimableKiB, &u.ResidentKiB); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return all
+	}
+	time.Sleep(30 * time.Second) // the agents have more work in the first seconds of a cluster
+	before := readAll()
+	time.Sleep(*idleFor)
+	usage := readAll()
+	for i, was := range before {
+		is := &usage[i]
+		if is.agentPID != was.agentPID || is.etcdPID != was.etcdPID {
+			t.Errorf("the agent or the etcd of host %d ended while it was idle", i)
+		}
+		is.AgentSeconds, is.EtcdSeconds = is.AgentSeconds-was.AgentSeconds, is.EtcdSeconds-was.EtcdSeconds
+	}
 	report, err := json.Marshal(usage)
-	f.must(err)
-	if t.Logf("%s", report); *idleReport != "" {
-		f.must(os.WriteFile(*idleReport, report, 0o644))
+	if t.Logf("%s", report); err == nil && *idleReport != "" {
+		err = os.WriteFile(*idleReport, report, 0o644)
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }
