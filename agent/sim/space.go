@@ -133,12 +133,12 @@ func (w *world) scheduleSpace() {
 	}
 }
 
-// useSmallDisks changes the size of all disks until the faults stop.
+// useSmallDisks changes the size of all disks until enlargeDisks.
 func (w *world) useSmallDisks(s spaceWorld) {
 	w.space, w.backups.separate = s, s.localStore
 	var tick func()
 	tick = func() {
-		if w.calm {
+		if w.space.size == 0 { // the agents make room for as long as the disks are small
 			return
 		}
 		for _, m := range w.notTerminated() {
