@@ -161,7 +161,7 @@ func (p Replayer) outside(ctx context.Context, cluster model.ClusterID, t Target
 }
 
 func noLog(cluster model.ClusterID) error {
-	return fmt.Errorf("the store has no log of cluster %s that follows a snapshot (with backup.log.every, one node at a time uploads it)", cluster)
+	return fmt.Errorf("the store has no log of cluster %s that follows a snapshot (the agents upload it only with backup.log.every)", cluster)
 }
 
 func list(spans []Span) string {

@@ -46,7 +46,7 @@ func (w Witness) Elsewhere(after time.Time) string {
 	case w.isBehind(after):
 		return fmt.Sprintf("the log on %s ends later, so run this command there", w.Others[0].Name)
 	case w.OwnStore:
-		return "the store is on this node's disk, so a node that was a member at that time can have more"
+		return "the store is on a local disk, so a node that was a member at that time can have more"
 	}
 	return ""
 }

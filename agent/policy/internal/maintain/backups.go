@@ -52,8 +52,8 @@ func BackupRole(p *know.Pass) model.BackupRole {
 		return model.BackupsStandby
 	}
 	last, every := p.View.Outcomes[model.Backup{}.Key()], p.Config.BackupEvery
-	due := model.LastOf(t.MakingSince, last.Succeeded).Add(every)
-	if last.Failures >= know.LastingFailures && last.Ended.After(t.MakingSince) || p.Reached(due.Add(max(every/2, time.Minute)+uploadTime(p)+p.TurnWait())) {
+	due := model.LastOf(t.MakingSince, last.Succeeded).Add(every + backuprules.TurnWait(p.View, p.View.Health[p.Own].Value.DBSize, p.Config.BackupRate))
+	if last.Failures >= know.LastingFailures && last.Ended.After(t.MakingSince) || p.Reached(due.Add(max(every/2, time.Minute)+uploadTime(p))) {
 		return model.BackupsStalled
 	}
 	return model.BackupsWorking

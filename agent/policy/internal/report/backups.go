@@ -22,7 +22,7 @@ func backupWarning(p *know.Pass, w *warn.List) {
 	if every == 0 || !isMemberWithQuorum(p) {
 		return
 	}
-	if limit := backupLateAfter*every + p.TurnWait(); !expectsUploads(p) || p.Now.Sub(t.Unconfirmed()) <= limit {
+	if limit := backupLateAfter*every + turnWait(p); !expectsUploads(p) || p.Now.Sub(t.Unconfirmed()) <= limit {
 		if id, age := storeBehind(p, snapshotsOf); age > limit {
 			w.Add(problem.BackupLateOn, say.Node(id), minutes(age))
 		}
@@ -50,7 +50,7 @@ func logWarning(p *know.Pass, w *warn.List) {
 	}
 	limit, forBase := backupLateAfter*p.Config.LogEvery+logLateAfter, time.Duration(0)
 	if p.State.Log.Newest.Current.IsZero() {
-		forBase = p.TurnWait()
+		forBase = turnWait(p)
 	}
 	if !expectsUploads(p) || late <= limit+forBase {
 		if id, age := storeBehind(p, logOf); age > limit {

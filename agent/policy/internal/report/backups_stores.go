@@ -3,6 +3,7 @@ package report
 import (
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -12,6 +13,11 @@ import (
 func expectsUploads(p *know.Pass) bool {
 	me, listed := p.List.Find(p.Own)
 	return !p.View.HasOwnStore() || listed && p.IsHealthy(me, p.Config.StaleAfter)
+}
+
+// turnWait returns how long a snapshot of this node can wait for those of the nodes with other stores.
+func turnWait(p *know.Pass) time.Duration {
+	return backuprules.TurnWait(p.View, p.View.Health[p.Own].Value.DBSize, p.Config.BackupRate)
 }
 
 // uploadsOf selects one kind of uploads from an agent's report.
