@@ -69,6 +69,7 @@
 //	agent/backup                     stores snapshots and the log in S3 or in a directory
 //	agent/reserve                    keeps quorumd's files from taking the space that etcd or a kubelet needs
 //	agent/internal/kubelet           the directories of this machine's kubelet, and its limits for evictions
+//	agent/internal/succession        where a replaced cluster has ended, and whether that is proven
 //	agent/internal/logentry          the entries of the stored log
 //	agent/internal/replay            turns a snapshot and the log into a later snapshot
 //	agent/internal/mistakes          finds the deletions in the log that belong together

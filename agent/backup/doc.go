@@ -14,6 +14,8 @@
 //	clusters/<cluster id>.json                        the cluster's name and group, and when and at which
 //	                                                  revision it started
 //	clusters/<cluster id>.announced                   a node began to restore a backup as this cluster
+//	clusters/<cluster id>/origin.json                 the revision of the data with which it began
+//	clusters/<cluster id>/end-<member id>.json        after its replacement: where a member's log ends
 //	successors/<cluster id>                           after the loss of this cluster: the new
 //	                                                  cluster that continues with its data
 //	log/<cluster id>/<range>/...                      segments of etcd's log, see log_segment.go

@@ -304,6 +304,9 @@ func (s *Store) ReadLog(ctx context.Context, r LogRange, next uint64, visit func
 			return errors.Is(err, ErrLogDamaged)
 		}
 		for _, e := range entries[next-g.First:] {
+			if e.Index == r.Mark.Index && e.Revision == 0 { // only an overlapping segment has it as a mark
+				e.Revision = r.Mark.Revision
+			}
 			if wanted = visit(e) && e.Index < r.Mark.Index; !wanted {
 				break
 			}

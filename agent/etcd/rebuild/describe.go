@@ -32,6 +32,8 @@ type Contents struct {
 	// it.
 	Version string
 	Members []model.Member
+	// Learners are those of the members that do not vote.
+	Learners []model.MemberID
 	// Removed are the members that were removed from the cluster.
 	Removed []model.MemberID
 	// Corrupt are the members with a CORRUPT alarm. etcd raises this alarm for member 0 if the
@@ -141,9 +143,13 @@ func (c *Contents) read(tx *bbolt.Tx) error {
 				Name       string   `json:"name"`
 				PeerURLs   []string `json:"peerURLs"`
 				ClientURLs []string `json:"clientURLs"`
+				Learner    bool     `json:"isLearner"`
 			}
 			err := json.Unmarshal(v, &m)
 			c.Members = append(c.Members, model.Member{ID: model.MemberID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})
+			if m.Learner {
+				c.Learners = append(c.Learners, model.MemberID(m.ID))
+			}
 			return err
 		})
 		if err != nil {

@@ -239,6 +239,9 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 	} else if err != nil {
 		return err
 	}
+	if err := j.saveOrigin(ctx, part); err != nil {
+		return err
+	}
 	if err := j.raiseRevision(ctx, databaseIn(part)); err != nil {
 		return err
 	}
