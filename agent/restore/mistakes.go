@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -74,10 +75,14 @@ func search(ctx context.Context, cfg config.Config, store *backup.Store, named m
 	return s, nil
 }
 
-// chainSince returns a cluster, after those of its predecessors that can have served since a time.
+// chainSince returns a cluster, after those of its predecessors that can have served since a time. The store of
+// a new node has only the links of these.
 func chainSince(h model.History, last model.ClusterID, since time.Time) []model.ClusterID {
-	earlier := slices.DeleteFunc(h.IDs(), func(id model.ClusterID) bool { return !h[id].Served() || !h.Follows(last, id) })
-	slices.SortStableFunc(earlier, func(a, b model.ClusterID) int { return h[a].LastSeen().Compare(h[b].LastSeen()) })
+	earlier := slices.DeleteFunc(h.IDs(), func(id model.ClusterID) bool { return h[id].Announced && !h[id].Served() || !h.Follows(last, id) })
+	distance := func(id model.ClusterID) int { chain, _ := h.Chain(id); return len(chain) }
+	slices.SortStableFunc(earlier, func(a, b model.ClusterID) int {
+		return cmp.Or(cmp.Compare(distance(b), distance(a)), h[a].LastSeen().Compare(h[b].LastSeen()))
+	})
 	all := append(earlier, last)
 	for i, id := range slices.Backward(all) {
 		if started := h[id].Started; !started.IsZero() && started.Before(since) {

@@ -1,9 +1,6 @@
 package restore
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/quorumd/quorumd/agent/internal/mistakes"
 	"github.com/quorumd/quorumd/agent/model"
 )
@@ -12,18 +9,20 @@ import (
 type LateDeletions struct {
 	mistakes.Series
 	Cluster model.ClusterID
+	History int // as in Mistake
 }
 
 // Ungrouped sums up such deletions in the result of [Mistakes].
 func Ungrouped(all []Mistake) (found []LateDeletions) {
-	byCluster := map[model.ClusterID][]mistakes.Mistake{}
-	for _, m := range all {
-		byCluster[m.Cluster] = append(byCluster[m.Cluster], m.Mistake)
-	}
-	for _, id := range slices.Sorted(maps.Keys(byCluster)) {
-		for _, s := range mistakes.Ungrouped(byCluster[id]) {
-			found = append(found, LateDeletions{s, id})
+	var inHistory []mistakes.Mistake
+	for i, m := range all {
+		if inHistory = append(inHistory, m.Mistake); i+1 < len(all) && all[i+1].Cluster == m.Cluster && all[i+1].History == m.History {
+			continue
 		}
+		for _, s := range mistakes.Ungrouped(inHistory) {
+			found = append(found, LateDeletions{s, m.Cluster, m.History})
+		}
+		inHistory = nil
 	}
 	return found
 }

@@ -103,7 +103,7 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
 // hiddenNear returns the number of keys in the groups that are too small for the list, but close to a listed one.
 func hiddenNear(listed []deletionRow, all []restore.Mistake, least int64) (keys int64) {
 	for _, m := range all {
-		near := func(d deletionRow) bool { return d.Cluster == m.Cluster && d.Near(m.Mistake) }
+		near := func(d deletionRow) bool { return d.Cluster == m.Cluster && d.History == m.History && d.Near(m.Mistake) }
 		if m.Keys < least && m.Lease == "" && slices.ContainsFunc(listed, near) {
 			keys += m.Keys
 		}
@@ -151,7 +151,7 @@ func undeleteCommand(m restore.Mistake, config, url string, running model.Cluste
 	if m.Lease != "" {
 		words = append(words, "--leases")
 	}
-	return logPlace{config, url, running}.undelete(m.Cluster, words...)
+	return logPlace{config, url, running}.undelete(m.Cluster, m.History, words...)
 }
 
 // logPlace says where a command has found the log: with which values of --config and --url, and next to which cluster.
@@ -161,7 +161,10 @@ type logPlace struct {
 }
 
 // undelete returns a quorumd backup undelete that reads the log of a cluster in the same place.
-func (p logPlace) undelete(cluster model.ClusterID, words ...string) string {
+func (p logPlace) undelete(cluster model.ClusterID, history int, words ...string) string {
+	if history != 0 {
+		words = append(words, "--history", strconv.Itoa(history))
+	}
 	if cluster != p.running {
 		words = append(words, "--cluster", cluster.String())
 	}

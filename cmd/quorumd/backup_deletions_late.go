@@ -31,7 +31,7 @@ func (u *ui) sayLateDeletions(late []restore.LateDeletions, p logPlace) {
 			what += " by " + clean(s.User)
 		}
 		u.say("%s, between %s and %s. To see the keys, run:\n  %s --dry-run", what,
-			s.NotBefore.UTC().Format(time.RFC3339), s.NotAfter.UTC().Format(time.RFC3339), p.undelete(s.Cluster, words...))
+			s.NotBefore.UTC().Format(time.RFC3339), s.NotAfter.UTC().Format(time.RFC3339), p.undelete(s.Cluster, s.History, words...))
 	}
 	if more := len(late) - maxUndos; more > 0 {
 		u.say("Smaller series that are not shown: %d.", more)

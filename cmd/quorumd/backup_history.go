@@ -76,7 +76,7 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
 		if err := h.end(); err != nil {
 			return err
 		}
-		a.ui.sayLastChange(h, began, logPlace{a.configPath, from, seen.Cluster})
+		a.ui.sayLastChange(h, began, unread, logPlace{a.configPath, from, seen.Cluster})
 		return unread.Err()
 	}
 	return cmd
@@ -152,15 +152,20 @@ func (h *historyPrinter) end() error {
 }
 
 // sayLastChange says how to undo the last row, or that there is none.
-func (u *ui) sayLastChange(h *historyPrinter, began time.Time, p logPlace) {
+func (u *ui) sayLastChange(h *historyPrinter, began time.Time, unread restore.Unread, p logPlace) {
+	if !h.asJSON && h.last.Undo() != nil && h.last.Precedes(unread) {
+		u.say("\nwarning: a part that was not read can have a later change. The next command goes back to before the last row, which can be too far.")
+	}
 	switch words := h.last.Undo(); {
+	case h.rows == 0 && len(unread) > 0:
+		u.say("The part of the log that was read has no change of such a key.")
 	case h.rows == 0:
 		u.say("The stored log has no change of such a key since %s, or since the log began if that is later. "+
 			"A pattern must match the whole key, such as '/app/*', and never matches the keys below /quorumd/.", began.UTC().Format(time.RFC3339))
 	case h.asJSON || words == nil:
 	case h.last.Overwrites():
-		u.say("\nTo undo the last change, run the next command. For an earlier value, replace --changed with --overwrite --revision, and give it the revision and the key of that row.\n  %s", p.undelete(h.last.Cluster, words...))
+		u.say("\nTo undo the last change, run the next command. For an earlier value, replace --changed with --overwrite --revision, and give it the revision and the key of that row.\n  %s", p.undelete(h.last.Cluster, h.last.History, words...))
 	default:
-		u.say("\nTo undo the last change, run:\n  %s", p.undelete(h.last.Cluster, words...))
+		u.say("\nTo undo the last change, run:\n  %s", p.undelete(h.last.Cluster, h.last.History, words...))
 	}
 }

@@ -28,8 +28,8 @@ With --revision, the command writes exactly that moment, or fails. With --time, 
 an agent had read by then, or fails. With --latest, it uses as much of the log as is whole.
 
 If the file can lack writes of that moment, the command still writes it, names these writes,
-and exits with 6. That happens if the log is damaged, if another node has its end, or if the
-time is only an estimate.`,
+and exits with 6. That happens if the log is damaged, if another node has its end, if the
+time is only an estimate, or if a replaced cluster can have had later writes.`,
 		Example: `  quorumd backup export --revision 1819 before.db
   quorumd backup export --time 2026-12-27T08:43:29Z before.db
   quorumd backup export --url s3://bucket/etcd --latest newest.db`,

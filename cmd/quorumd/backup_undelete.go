@@ -26,6 +26,7 @@ type undeleteFlags struct {
 	changed     restore.Revisions
 	revert      restore.UndeleteRun
 	cluster     model.ClusterID // of deleted, changed and revert, or 0 for the running one
+	history     int             // of that cluster, or 0
 	url         string
 	dryRun, yes bool
 	output      *choice
@@ -75,6 +76,7 @@ A pattern must match the whole key. A * matches any bytes, also slashes. Write \
 	flags.StringArrayVar(&deleted, "deleted", nil, "undo the deletions at these revisions, such as 1820 or 1820-1851,1860; can be repeated")
 	flags.StringArrayVar(&changed, "changed", nil, "undo all changes at these revisions, such as 2410 or 2410-2415; can be repeated")
 	flags.StringVar((*string)(&f.revert), "revert", "", "undo the earlier run of this command that has printed this name")
+	flags.IntVar(&f.history, "history", 0, "if the cluster's data went back: the number of the history to which the revisions belong")
 	flags.StringArrayVar(&match, "match", nil, "pattern for the keys; can be repeated")
 	flags.StringArrayVar(&exclude, "exclude", nil, "pattern for keys to leave out; can be repeated")
 	flags.BoolVar(&f.job.Overwrite, "overwrite", false, "also change the keys that other clients have written since")
@@ -88,6 +90,9 @@ A pattern must match the whole key. A * matches any bytes, also slashes. Write \
 			err = mistake("either --deleted, or a moment and a pattern are required, for example --time 10m --match '/app/*'; to get the whole command, run: quorumd backup deletions")
 		}
 		if err != nil {
+			return err
+		}
+		if err := f.selectHistory(); err != nil {
 			return err
 		}
 		if f.job.Patterns, err = parsePatterns(match); err != nil {
@@ -122,6 +127,35 @@ func (f *undeleteFlags) selectInLog(m *momentFlags, deleted, changed string) (er
 	f.job.Leases = f.job.Leases || set("revert") // the run has changed these keys, whatever their leases were
 	f.cluster, err = parseCluster(m.cluster)
 	return err
+}
+
+// selectHistory checks --history, and applies it to the moment.
+func (f *undeleteFlags) selectHistory() error {
+	switch {
+	case f.history < 0:
+		return mistake("invalid --history %d: the first history has the number 1", f.history)
+	case f.history == 0 || f.moment == nil:
+	case f.moment.Revision == 0:
+		return mistake("--history says to which history a revision belongs: remove it, or use --revision")
+	default:
+		f.moment.History = f.history
+	}
+	return nil
+}
+
+// runningHistory returns the value of --history for the writes of the running cluster. It returns 0 if the cluster has
+// only one, and after an error, because the command then asks for the flag if it needs it.
+func (a *app) runningHistory(ctx context.Context, running model.ClusterID) int {
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+	store, err := a.backupStore(ctx, "")
+	if err != nil {
+		return 0
+	}
+	if breaks, _ := store.Breaks(ctx, running); len(breaks) > 0 {
+		return len(breaks) + 1
+	}
+	return 0
 }
 
 func parsePatterns(texts []string) (all []restore.Pattern, _ error) {
@@ -181,7 +215,7 @@ func (a *app) undelete(ctx context.Context, f undeleteFlags) error {
 		act: func(ctx context.Context) error {
 			done, err := plan.Write(ctx, a.ui.keyProgress(plan.Steps()))
 			if canRevert && (done.Changed() > 0 || done.Unsure) {
-				r.Revert = logPlace{config: a.configPath}.undelete(0, "--revert", string(plan.Run))
+				r.Revert = logPlace{config: a.configPath}.undelete(0, a.runningHistory(ctx, running), "--revert", string(plan.Run))
 			}
 			return cmp.Or(r.finish(done, err), source.unread)
 		},
@@ -217,7 +251,7 @@ type keySource struct {
 func (a *app) openKeys(ctx context.Context, f *undeleteFlags, store *backup.Store, seen witness, running model.ClusterID) (s keySource, err error) {
 	cfg := a.runningConfig()
 	log := restore.KeyLog{Replayer: restore.Replayer(cfg, store, a.step), Cluster: cmp.Or(f.cluster, running), Witness: seen.Witness,
-		Match: f.job.Patterns, Exclude: f.job.Exclude}
+		Number: f.history, Match: f.job.Patterns, Exclude: f.job.Exclude}
 	if log.History, err = store.History(ctx); err != nil {
 		return s, err
 	}
@@ -248,7 +282,7 @@ func (a *app) openMoment(ctx context.Context, f *undeleteFlags, store *backup.St
 	if err != nil {
 		return keySource{}, err
 	}
-	f.job.Snapshot, log.Cluster = data.Path, data.Cluster
+	f.job.Snapshot, log.Cluster, log.Base = data.Path, data.Cluster, data.Backup.Name
 	if isLatest := f.moment.Revision == 0 && f.moment.Time.IsZero(); !isLatest {
 		a.step("looking for changes after that moment")
 		later, gaps, err := log.After(ctx, data.Contents.Revision)

@@ -22,7 +22,7 @@ import (
 )
 
 func logSuites() []suite {
-	return slices.Concat(kubernetesSuites(), undoSuites(), localStoreSuites(), []suite{
+	return slices.Concat(kubernetesSuites(), undoSuites(), logEndSuites(), localStoreSuites(), []suite{
 		{name: "the log after a loss", cfg: withLog, scenarios: []scenario{
 			{name: "all machines lost, then recover with a damaged log", within: 3 * time.Minute, run: recoverWithLog},
 			{name: "a survivor that is behind the log", within: 3 * time.Minute, run: survivorBehindLog},

@@ -134,7 +134,8 @@ func TestLogUnread(t *testing.T) {
 
 	// A range from the future makes the uploader begin a new one, which leaves the last mistake in a gap.
 	future := got(l.store.AppendLog(backup.LogRange{}.Next(l.id, time.Now()).Next(l.id, time.Now().Add(time.Hour)), 1, "3.6.0"))
-	got(future.Add(logentry.Entry{Index: 1, Read: time.Now().Truncate(time.Millisecond)}))
+	stored := got(l.store.NewestRange(l.ctx, l.id)) // an invented entry would be a break
+	l.ok(l.store.ReadLog(l.ctx, stored, stored.Mark.Index, func(e logentry.Entry) bool { e.Revision = 0; return got(future.Add(e)) }))
 	l.ok(future.Flush(l.ctx))
 	u = l.uploader(l.member(0)).start().sync()
 	newest := l.mistake(c, "/newest/")

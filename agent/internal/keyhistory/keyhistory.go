@@ -45,6 +45,8 @@ type Row struct {
 	Revision  int64           `json:"revision"`
 	User      string          `json:"user"`
 	Change    string          `json:"change"`
+	// History is the number of the history, from 1 on, if the cluster has several. Otherwise it is 0.
+	History int `json:"history,omitempty"`
 	// Key is the pattern that matches only this key.
 	Key  keypattern.Pattern `json:"key"`
 	Size int64              `json:"size"`
@@ -70,6 +72,8 @@ type reader struct {
 	values *os.File
 	// shown has the revision in the last row of each key that exists.
 	shown map[string]int64
+	// history is that of the last row.
+	history int
 }
 
 // Read calls visit for each row, until an error. It returns the parts of the search that it could not read.
@@ -98,6 +102,10 @@ func (q Query) Read(ctx context.Context, p replay.Replayer, s replay.Search, vis
 }
 
 func (r *reader) add(c replay.Change, e keychange.Event) error {
+	if c.History != r.history {
+		r.history = c.History
+		clear(r.shown)
+	}
 	name := string(e.Key)
 	key := keypattern.Pattern{name}
 	if e.Before != nil && r.shown[name] != e.Before.Revision {
@@ -127,7 +135,7 @@ func kindOf(c replay.Change, e keychange.Event) string {
 }
 
 func (r *reader) show(row Row, v *keychange.Version) (err error) {
-	if v != nil {
+	if row.History = r.history; v != nil {
 		if v.Lease != 0 {
 			row.Lease = fmt.Sprintf("%016x", v.Lease)
 		}

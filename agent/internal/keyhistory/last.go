@@ -3,8 +3,10 @@ package keyhistory
 import (
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/keypattern"
+	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -16,7 +18,9 @@ type Last struct {
 	// Patterns are those of the query.
 	Patterns []keypattern.Pattern
 	Cluster  model.ClusterID
+	History  int
 
+	at                 time.Time
 	revision           int64
 	keys, used         []keypattern.Pattern
 	updates, hadLeases bool
@@ -29,8 +33,8 @@ func (l *Last) Add(r Row) {
 	if r.Change == Existed {
 		return
 	}
-	if r.Revision != l.revision || r.Cluster != l.Cluster {
-		*l = Last{Patterns: l.Patterns, Cluster: r.Cluster, revision: r.Revision}
+	if r.Revision != l.revision || r.Cluster != l.Cluster || r.History != l.History {
+		*l = Last{Patterns: l.Patterns, Cluster: r.Cluster, History: r.History, at: r.Time, revision: r.Revision}
 	}
 	l.endsVersion = l.endsVersion || r.Change != Created
 	if l.updates, l.hadLeases = l.updates || r.IsUpdate(), l.hadLeases || r.HadLease; len(l.keys) <= namedKeys {
@@ -41,6 +45,16 @@ func (l *Last) Add(r Row) {
 			l.used = append(l.used, p)
 		}
 	}
+}
+
+// Precedes reports whether a part that was not read can have a later change.
+func (l *Last) Precedes(unread replay.Unread) bool {
+	return slices.ContainsFunc(unread, func(g replay.Gap) bool {
+		if g.Cluster == l.Cluster && g.History == l.History {
+			return g.From.Revision >= l.revision
+		}
+		return g.To.Time.IsZero() || !g.To.Time.Before(l.at)
+	})
 }
 
 // Overwrites reports whether the undo replaces values.

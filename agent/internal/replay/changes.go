@@ -17,6 +17,8 @@ import (
 type Change struct {
 	rebuild.Change
 	Cluster model.ClusterID
+	// History is the number of the history, from 1 on, if the cluster has several. Otherwise it is 0.
+	History int
 	// NotBefore is set if the time is only an estimate. The request was then between the two.
 	NotBefore time.Time
 }
@@ -29,12 +31,20 @@ func (p Replayer) Changes(ctx context.Context, s Search, selected keychange.Sele
 		return nil, err
 	}
 	for i, id := range s.Clusters {
-		r := &reading{Replayer: p, Search: s, selected: selected, visit: visit, cluster: id, all: all, follows: i > 0,
-			at: model.LogPoint{Time: s.History[id].Started}}
-		if err := r.readAll(ctx); err != nil {
+		breaks, err := p.Store.Breaks(ctx, id)
+		if err != nil {
 			return nil, err
 		}
-		unread = append(unread, r.unread...)
+		for n := range len(breaks) + 1 {
+			r := &reading{Replayer: p, Search: s, selected: selected, visit: visit, cluster: id, all: all, follows: i+n > 0, breaks: breaks, history: n}
+			if r.at.Time = s.History[id].Started; n > 0 {
+				r.at.Time = breaks[n-1].Before.Time
+			}
+			if err := r.readAll(ctx); err != nil {
+				return nil, err
+			}
+			unread = append(unread, r.unread...)
+		}
 	}
 	return unread, nil
 }
@@ -53,40 +63,60 @@ func (p Replayer) currentSpans(ctx context.Context, s Search) ([]Span, error) {
 	return all, err
 }
 
-// Tail selects the changes of one cluster after a revision.
+// Tail selects the changes of one history after a revision.
 type Tail struct {
 	Cluster  model.ClusterID
 	After    int64
 	Selected keychange.Selection
+	// Number names the history as [Change.History] does, and Base names it by one of its snapshots. Without both, only
+	// one history may have later revisions than After.
+	Number int
+	Base   string
 	// Context is a time at which the replay should already run, if the store has that part. It can be zero.
 	Context time.Time
 	History model.History
 	Witness Witness
 }
 
-// Tail is like [Replayer.Changes], for all changes after a revision. It also returns the last revision that it has read.
-func (p Replayer) Tail(ctx context.Context, t Tail, visit func(Change)) (end int64, unread Unread, err error) {
+// TailEnd is the last revision that a tail has read.
+type TailEnd struct {
+	Revision int64
+	// Broken reports whether a break follows, so that etcd has given the tail's revisions to other writes.
+	Broken bool
+}
+
+// Tail is like [Replayer.Changes], for all changes after a revision.
+func (p Replayer) Tail(ctx context.Context, t Tail, visit func(Change)) (end TailEnd, unread Unread, err error) {
 	s := Search{Clusters: []model.ClusterID{t.Cluster}, History: t.History, Witness: t.Witness}
 	all, err := p.currentSpans(ctx, s)
 	if err != nil {
-		return 0, nil, err
+		return end, nil, err
 	}
 	own := slices.DeleteFunc(slices.Clone(all), func(s Span) bool { return s.Cluster != t.Cluster })
+	r := &reading{Replayer: p, Search: s, selected: t.Selected, visit: visit, cluster: t.Cluster, all: all}
+	if r.breaks, err = p.Store.Breaks(ctx, t.Cluster); err != nil {
+		return end, nil, err
+	}
+	if r.history, err = t.historyIn(own, r.breaks); err != nil {
+		return end, nil, err
+	}
+	own = slices.DeleteFunc(own, func(s Span) bool { return !r.includes(s) })
 	span, err := p.spanWith(ctx, t.Cluster, Target{Revision: t.After}, own)
 	if err != nil {
-		return 0, nil, err
+		return end, nil, err
 	}
-	r := &reading{Replayer: p, Search: s, selected: t.Selected, visit: visit, cluster: t.Cluster, all: all}
 	if err := r.begin(ctx, span, t); err != nil {
-		return 0, nil, err
+		return end, nil, err
 	}
 	for _, later := range own {
 		if later.To.After(span.To) && err == nil {
 			err = r.readSpan(ctx, later, 0)
 		}
 	}
-	r.checkEnd()
-	return r.at.Revision, r.unread, err
+	if err == nil {
+		err = r.checkEnd(ctx)
+	}
+	return TailEnd{r.at.Revision, r.history < len(r.breaks)}, r.unread, err
 }
 
 // begin reads a span from the newest intact snapshot that is old enough for a tail.
@@ -105,7 +135,7 @@ func (r *reading) begin(ctx context.Context, span Span, t Tail) error {
 	}
 	why := errors.New("no snapshot is old enough")
 	for _, b := range bases {
-		r.Since, r.at = b.Time, model.LogPoint{Revision: t.After, Time: b.Time.Add(time.Nanosecond)}
+		r.Since, r.at = b.Time, model.LogPoint{Revision: t.After, Time: b.Time}
 		r.newestBase = t.After
 		why = r.readFrom(ctx, span, b)
 		if r.newestBase = 0; errors.As(why, new(tooNew)) || errors.Is(why, backup.ErrDamaged) {

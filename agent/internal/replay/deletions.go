@@ -13,6 +13,8 @@ import (
 type Mistake struct {
 	mistakes.Mistake
 	Cluster model.ClusterID `json:"cluster"`
+	// History is the number of the history, from 1 on, if the cluster has several. Otherwise it is 0.
+	History int `json:"history,omitempty"`
 }
 
 // Search is a period that ends now, in the history of some clusters.
@@ -26,20 +28,26 @@ type Search struct {
 
 // Deletions returns the deletions of a period, the oldest first, and the parts that it could not read.
 func (p Replayer) Deletions(ctx context.Context, s Search) (found []Mistake, unread Unread, err error) {
-	finders := map[model.ClusterID]*mistakes.Finder{}
-	for _, id := range s.Clusters {
-		finders[id] = new(mistakes.Finder)
+	var last Change
+	finder := new(mistakes.Finder)
+	endHistory := func() {
+		for _, m := range finder.Mistakes() {
+			if !m.Ended.Before(s.Since) {
+				found = append(found, Mistake{m, last.Cluster, last.History})
+			}
+		}
+		finder = new(mistakes.Finder)
 	}
-	unread, err = p.Changes(ctx, s, keychange.Selection{}, func(c Change) { finders[c.Cluster].Add(c.Change, c.NotBefore) })
+	unread, err = p.Changes(ctx, s, keychange.Selection{}, func(c Change) {
+		if c.Cluster != last.Cluster || c.History != last.History {
+			endHistory()
+		}
+		last = c
+		finder.Add(c.Change, c.NotBefore)
+	})
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, id := range s.Clusters {
-		for _, m := range finders[id].Mistakes() {
-			if !m.Ended.Before(s.Since) {
-				found = append(found, Mistake{m, id})
-			}
-		}
-	}
+	endHistory()
 	return found, unread, nil
 }

@@ -74,9 +74,16 @@ func (p Replayer) AfterEnd(ctx context.Context, id model.ClusterID, at model.Log
 	if err != nil {
 		return nil, err
 	}
+	breaks, err := p.Store.Breaks(ctx, id)
+	if err != nil {
+		return nil, err
+	}
 	at.Revision = max(at.Revision, 1)
-	e, ended, err := p.endingOf(ctx, h, id, at.Revision)
-	g, found := e.after(at)
+	e, ended, err := p.endingOf(ctx, h, id, max(at.Revision, storedRevision(h[id], breaks)))
+	if i := slices.IndexFunc(breaks, func(b model.Break) bool { return !at.Time.After(b.Before.Time) }); i >= 0 {
+		e, ended = endingAt(breaks[i]), true // the later histories have no backup
+	}
+	g, found := e.after(model.LogPoint{Revision: at.Revision}) // the time of the last entries can be an estimate
 	if g.Cluster = id; err != nil || !ended || !found {
 		return nil, err
 	}

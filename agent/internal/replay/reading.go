@@ -14,22 +14,28 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// reading is the state of a search in one cluster.
+// reading is the state of a search in one history of a cluster.
 type reading struct {
 	Replayer
 	Search
 	selected keychange.Selection
 	visit    func(Change)
 	cluster  model.ClusterID
-	all      []Span // of all clusters
-	follows  bool   // whether the search includes the cluster before this one
+	all      []Span        // of all clusters
+	follows  bool          // whether the search includes what came before this history
+	breaks   []model.Break // of the cluster
+	history  int           // the number of breaks before this history
 
 	// at is the point up to which the history was read, is in unread, or is before the period. stopped is why
 	// the last replay has ended there before the end of its span, or empty.
 	at      model.LogPoint
 	stopped string
 	unread  Unread
+	// notBefore is the earliest possible time of at if its own time is an estimate, or else zero.
+	notBefore time.Time
 }
+
+func (r *reading) includes(s Span) bool { return s.Cluster == r.cluster && s.log.History == r.history }
 
 // leadTime is how long before its period a search begins, so that it sees the beginning of a mistake.
 const leadTime = time.Minute
@@ -37,7 +43,7 @@ const leadTime = time.Minute
 func (r *reading) readAll(ctx context.Context) error {
 	for _, s := range r.all {
 		switch {
-		case s.Cluster != r.cluster:
+		case !r.includes(s):
 		case s.To.Before(r.Since):
 			r.at = s.log.Mark
 		default:
@@ -47,8 +53,7 @@ func (r *reading) readAll(ctx context.Context) error {
 			}
 		}
 	}
-	r.checkEnd()
-	return nil
+	return r.checkEnd(ctx)
 }
 
 // readSpan reads a span. failed is the last entry that a replay of it has confirmed before it stopped, or 0.
@@ -80,15 +85,14 @@ func (r *reading) readSpan(ctx context.Context, s Span, failed uint64) error {
 
 // readFrom replays a span from a snapshot, as far as it can.
 func (r *reading) readFrom(ctx context.Context, s Span, b backup.Snapshot) error {
-	var known int64 // two ranges can have the same entries, but a later one can also be of a new cluster with this id
-	if b.Time.Before(r.at.Time) {
-		known = r.at.Revision
-	}
+	known := r.at.Revision // two ranges can have the same entries
 	p, late := r.Replayer, &lateReads{last: b.Time}
 	p.passed = late.add
 	done, err := p.forward(ctx, s.log, b, rebuild.Forward{Watch: true, Select: &r.selected, Changed: func(c rebuild.Change) {
 		if c.Revision > known {
-			r.visit(late.dated(c, r.cluster))
+			change := late.dated(c, r.cluster)
+			change.History = numberOf(r.history, r.breaks)
+			r.visit(change)
 		}
 	}}, nil)
 	if err != nil {
@@ -98,7 +102,7 @@ func (r *reading) readFrom(ctx context.Context, s Span, b backup.Snapshot) error
 	switch past := done.Base; {
 	case past.QuietAfter <= max(1, r.at.Revision):
 	case !past.Restored:
-		if r.at.Revision == 0 { // the cluster can be older than its record, which the agents write again in an emptied store
+		if r.at.Revision == 0 && r.history == 0 { // the cluster can be older than its record, which the agents write again in an emptied store
 			r.at.Time = time.Time{}
 		}
 		r.addGap(Gap{To: model.LogPoint{Revision: past.QuietAfter, Time: b.Time}, Why: absent})
@@ -108,27 +112,40 @@ func (r *reading) readFrom(ctx context.Context, s Span, b backup.Snapshot) error
 		r.addGap(Gap{To: model.LogPoint{Revision: past.QuietAfter, Time: began}, Why: "they are of an earlier cluster, whose data this one got by a restore"})
 	}
 	if r.stopped = done.Stopped; done.Confirmed.Revision >= known {
-		r.at = done.Confirmed
+		r.at, r.notBefore = done.Confirmed, late.notBefore(done.Confirmed.Index)
 	}
 	return nil
 }
 
-// checkEnd compares the end of what was read with all that is known about the end of the cluster.
-func (r *reading) checkEnd() {
-	stored, w := r.History[r.cluster], r.Witness
-	end := model.LogPoint{Revision: stored.Revision, Time: r.History[stored.Successor.Cluster].Started}
-	runs := w.Cluster == r.cluster && w.Now.Revision != 0
-	if runs {
-		end = w.Now
-	}
-	ended := !end.Time.IsZero() || stored.Backup.Final
+// checkEnd compares the end of what was read with all that is known about the end of the history.
+func (r *reading) checkEnd(ctx context.Context) error {
+	w, stored := r.Witness, storedRevision(r.History[r.cluster], r.breaks)
 	switch {
-	case end.Revision > r.at.Revision:
-		r.addGap(Gap{To: end, Open: !runs && !stored.Backup.Final, Why: absent})
-	case r.stopped != "" && !runs, w.Cluster == r.cluster && !runs && w.isBehind(r.at.Time):
-		r.addGap(Gap{To: model.LogPoint{Time: end.Time}, Why: absent})
-	case !ended && time.Since(r.at.Time) > w.Lag():
+	case r.history < len(r.breaks):
+		r.addGapUpTo(endingAt(r.breaks[r.history]))
+		return nil
+	case w.revisionOf(r.cluster) != 0:
+		r.addGapUpTo(ending{last: w.Now})
+		return nil
+	}
+	switch end, ended, err := r.endingOf(ctx, r.History, r.cluster, max(stored, r.at.Revision)); {
+	case err != nil:
+		return err
+	case ended:
+		r.addGapUpTo(end)
+	case stored > r.at.Revision:
+		r.addGap(Gap{To: model.LogPoint{Revision: stored}, Open: true, Why: absent})
+	case r.stopped != "", w.Cluster == r.cluster && w.isBehind(r.at.Time):
+		r.addGap(Gap{Why: absent})
+	case time.Since(r.at.Time) > w.Lag():
 		r.addGap(Gap{Why: "the stored log ends there, and only a node that reaches etcd can tell whether the cluster has written more"})
+	}
+	return nil
+}
+
+func (r *reading) addGapUpTo(end ending) {
+	if g, found := end.after(r.at); found {
+		r.addGap(g)
 	}
 }
 
@@ -137,7 +154,12 @@ func (r *reading) addGap(g Gap) {
 	if !g.To.Time.IsZero() && g.To.Time.Before(r.Since) {
 		return
 	}
-	g.Cluster, g.From, g.Why, g.Elsewhere = r.cluster, r.at, cmp.Or(r.stopped, g.Why), r.Witness.Elsewhere(r.at.Time)
+	isStoredNowhere := g.To.Revision == 0 && !g.To.Time.IsZero() // it follows the last revision that any member has reported
+	g.Cluster, g.From, g.Why = r.cluster, r.at, cmp.Or(r.stopped, g.Why)
+	g.History, g.From.Time = numberOf(r.history, r.breaks), cmp.Or(r.notBefore, r.at.Time)
+	if !isStoredNowhere {
+		g.Elsewhere = r.Witness.Elsewhere(r.at.Time)
+	}
 	for _, s := range r.all {
 		before := r.at.Revision == 0 && s.From.Before(g.To.Time)
 		if !slices.Contains(r.Clusters, s.Cluster) && before && !s.To.Before(r.Since) {

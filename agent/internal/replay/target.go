@@ -74,6 +74,8 @@ type Target struct {
 	Revision int64
 	// Time selects the writes that an agent had read by then. It never includes a later write.
 	Time time.Time
+	// History selects one history of the cluster by its number, from 1 on. With 0, any history can have the target.
+	History int
 }
 
 func (t Target) String() string {
@@ -84,6 +86,9 @@ func (t Target) String() string {
 }
 
 func (s Span) has(t Target) bool {
+	if t.History != 0 && t.History != s.log.History+1 {
+		return false
+	}
 	if t.Revision != 0 {
 		return s.FromRevision <= t.Revision && t.Revision <= s.ToRevision
 	}
@@ -151,7 +156,7 @@ func (p Replayer) outside(ctx context.Context, cluster model.ClusterID, t Target
 		err = fmt.Errorf("the log of cluster %s has only %s", cluster, list(own))
 	}
 	all, _ := Spans(ctx, p.Store, 0) // ignore the error, because the result only improves the message
-	if i := slices.IndexFunc(all, func(s Span) bool { return s.has(t) }); i >= 0 {
+	if i := slices.IndexFunc(all, func(s Span) bool { return s.Cluster != cluster && s.has(t) }); i >= 0 {
 		return NotStored{fmt.Errorf("cannot restore %s: %w; the log of cluster %s has this target: to use it, add --cluster %[3]s", t, err, all[i].Cluster)}
 	}
 	if t.Time.After(time.Now()) {

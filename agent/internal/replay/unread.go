@@ -11,6 +11,8 @@ import (
 // Gap is a part of a cluster's history that a command was asked for, but has not read.
 type Gap struct {
 	Cluster model.ClusterID
+	// History is the number of the history, from 1 on, if the cluster has several. Otherwise it is 0.
+	History int
 	// From is the last point before the gap, and To is its end. A revision or a time is zero if it is unknown.
 	From, To model.LogPoint
 	// Open reports whether the gap can have more revisions than To, which is only the last known one.
@@ -44,6 +46,9 @@ func (g Gap) String() string {
 	}
 	if !g.To.Time.IsZero() {
 		text += ", until " + stamp(g.To.Time)
+	}
+	if g.History != 0 {
+		g.Why += fmt.Sprintf(" (history %d)", g.History)
 	}
 	return strings.TrimSuffix(text+": "+g.Why+"; "+g.Elsewhere, "; ")
 }

@@ -23,6 +23,9 @@ type Log struct {
 	Cluster  model.ClusterID
 	History  model.History
 	Witness  replay.Witness
+	// Number and Base select one of several histories, as in [replay.Tail].
+	Number int
+	Base   string
 	// Match selects the keys, or all without a pattern. Exclude leaves keys out.
 	Match, Exclude []keypattern.Pattern
 }
@@ -92,12 +95,13 @@ func revisionOf(v *keychange.Version) int64 {
 }
 
 // read replays the log after a revision. choose gets each event, and reports whether it is one to undo.
-func (l Log) read(ctx context.Context, t replay.Tail, choose func(*Logged, replay.Change, keychange.Event) bool) (_ *Logged, end int64, err error) {
+func (l Log) read(ctx context.Context, t replay.Tail, choose func(*Logged, replay.Change, keychange.Event) bool) (_ *Logged, _ int64, err error) {
 	found := &Logged{byName: map[string]*key{}, later: Later{}}
 	if found.values, err = l.Replayer.Temp(0); err != nil {
 		return nil, 0, err
 	}
 	t.Selected.Values = replay.Path(found.values)
+	var end replay.TailEnd
 	end, found.Unread, err = l.tail(ctx, t, func(c replay.Change, e keychange.Event) {
 		if !choose(found, c, e) && found.byName[string(e.Key)] != nil {
 			found.later.add(c, e)
@@ -107,11 +111,17 @@ func (l Log) read(ctx context.Context, t replay.Tail, choose func(*Logged, repla
 		found.Close()
 		return nil, 0, err
 	}
-	found.end = end
-	return found, end, nil
+	if found.end = end.Revision; end.Broken { // the same revision in the running cluster can be another write
+		found.end = math.MaxInt64
+		for _, k := range found.keys {
+			k.own = 0
+		}
+	}
+	return found, end.Revision, nil
 }
 
-func (l Log) tail(ctx context.Context, t replay.Tail, visit func(replay.Change, keychange.Event)) (int64, replay.Unread, error) {
+func (l Log) tail(ctx context.Context, t replay.Tail, visit func(replay.Change, keychange.Event)) (replay.TailEnd, replay.Unread, error) {
+	t.Number, t.Base = l.Number, l.Base
 	t.Cluster, t.History, t.Witness, t.Selected.Keys.Match = l.Cluster, l.History, l.Witness, l.Match
 	return l.Replayer.Tail(ctx, t, func(c replay.Change) {
 		for _, e := range c.Events {

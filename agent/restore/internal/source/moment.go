@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,6 +54,21 @@ func OpenMoment(ctx context.Context, store *backup.Store, m Moment, o Options, r
 		}
 		return replayed(ctx, store, result, "")
 	}
+	s, err := openLatest(ctx, p, m, o)
+	if err != nil || s.Replayed.Warning != "" { // the warning's gap has no end
+		return s, err
+	}
+	end := model.LogPoint{Revision: s.Contents.Revision, Time: cmp.Or(s.Replayed.At.Time, s.Backup.Time)}
+	later, err := p.AfterEnd(ctx, m.Cluster, end)
+	if err != nil { // the data is whole, so the error must not prevent a restore
+		later = unusable(m.Cluster, end, err.Error())
+	}
+	s.Replayed.Unread = append(s.Replayed.Unread, later...)
+	return s, nil
+}
+
+func openLatest(ctx context.Context, p replay.Replayer, m Moment, o Options) (*Snapshot, error) {
+	store := p.Store
 	newest, err := store.Newest(ctx, m.Cluster)
 	if err != nil {
 		return nil, err
