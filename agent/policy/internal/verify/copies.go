@@ -50,7 +50,7 @@ func ownCopy(p *know.Pass) model.CopyReport {
 		r.Err = noStore
 	case p.View.SavedCopy.Of == task:
 		r.Backup, r.Err = p.View.SavedCopy.Backup, p.View.SavedCopy.Err
-	case p.Reached(since.Add(savesCopyWithin + p.TurnWait() + backuprules.UploadTime(p.View.Health[p.Own].Value.DBSize, p.Config.BackupRate))):
+	case p.Reached(since.Add(savesCopyWithin + backuprules.TurnWait(p.View, p.View.Health[p.Own].Value.DBSize, p.Config.BackupRate) + backuprules.UploadTime(p.View.Health[p.Own].Value.DBSize, p.Config.BackupRate))):
 		r.Err = "the upload has not ended in time"
 	}
 	return r
