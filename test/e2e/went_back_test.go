@@ -3,13 +3,16 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
@@ -21,6 +24,7 @@ func TestEmptiedKubeadmNode(t *testing.T) {
 	c := startKubeadmCluster(t, 1)
 	m := c.all[0]
 	c.usePair(m.run("cat /etc/kubernetes/pki/apiserver-etcd-client.*"), m.run("cat /etc/kubernetes/pki/etcd/ca.crt"))
+	c.put("/registry/namespaces/shop", "from before the agent")
 	c.setUpAgent(m, "dpkg -i", "# dpkg -i")
 	c.awaitHealthy()
 	whileStopped := func(script string) {
@@ -32,7 +36,7 @@ func TestEmptiedKubeadmNode(t *testing.T) {
 	secrets := c.fillLogged("/registry/secrets/")
 	whileStopped("mv member ../aside")
 	c.awaitAlarm()
-	c.awaitNewLog()
+	c.awaitLogOfNow()
 	whileStopped("rm -r member; mv ../aside member")
 	c.mustHave("/registry/secrets/", secrets)
 	c.awaitHealthy()
@@ -109,21 +113,36 @@ func (s *staticCluster) reader() operator {
 	}}
 }
 
-func (s *staticCluster) fill(prefix string, keys int) (written map[string]string, revision int64) {
-	written = map[string]string{}
+func (s *staticCluster) fill(prefix string, keys int) map[string]string {
+	written := map[string]string{}
 	for n := range keys {
 		key := fmt.Sprint(prefix, n)
-		written[key], revision = "value", s.put(key, "value")
+		written[key] = "value"
+		s.put(key, "value")
 	}
-	return written, revision
+	return written
 }
 
 // fillLogged writes keys that only the stored log has.
 func (s *staticCluster) fillLogged(prefix string) map[string]string {
-	s.awaitNewLog()
-	written, revision := s.fill(prefix, 30)
-	s.awaitLog(revision)
+	s.awaitLogOfNow()
+	written := s.fill(prefix, 30)
+	s.awaitLogOfNow()
 	return written
+}
+
+// awaitLogOfNow waits until the first node's log has all writes so far. It asks for a time, because two histories can
+// have the same revision.
+func (s *staticCluster) awaitLogOfNow() {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), forOneChange)
+	defer cancel()
+	s.must(fleetcheck.Until(ctx, time.Second, "the log to reach the present", func(ctx context.Context) error {
+		now := time.Now().UTC().Format(time.RFC3339Nano)
+		s.put("/probe", "")
+		_, err := s.all[0].try(ctx, "rm -f /root/try.db; quorumd backup export --time "+now+" /root/try.db")
+		return err
+	}))
 }
 
 // awaitAlarm checks each way in which a node tells that the data went back.
