@@ -15,7 +15,7 @@ import (
 
 // watchBreaks tells the loop when the cluster's data goes back. Call it before the loop runs.
 func (n *node) watchBreaks(ctx context.Context, g *errgroup.Group, loop *agent.Agent, self model.Self, p parts) {
-	w := breakwatch.New(breakwatch.Options{Self: self.Instance, State: n.store, Etcd: breakwatch.Through(ctx, p.client), Publish: loop.SetBreaks, Log: n.log})
+	w := breakwatch.New(breakwatch.Options{Self: self.Instance, State: n.store, Etcd: breakwatch.Through(ctx, p.client), View: n.view(self), Publish: loop.SetBreaks, Log: n.log})
 	if b := n.backups.Load(); b != nil {
 		w.Store, b.SeenBreak, b.FoundBreaks = checkedStore{b.Store, b}, w.Seen, w.Found
 		g.Go(func() error { w.FollowStore(ctx); return nil })
@@ -24,9 +24,7 @@ func (n *node) watchBreaks(ctx context.Context, g *errgroup.Group, loop *agent.A
 	g.Go(func() error {
 		defer w.Close()
 		for n.awaitNextNote(ctx) {
-			if p := loop.Published(); p != nil {
-				w.Observe(&p.View)
-			}
+			w.Observe()
 		}
 		return nil
 	})

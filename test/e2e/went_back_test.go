@@ -49,8 +49,10 @@ func TestEmptiedKubeadmNode(t *testing.T) {
 		whileStopped("true")
 	}
 	c.fill("/registry/leases/", 4*int(old.Revision)) // the old log also has entries without a revision
-	m.run("systemctl start quorumd")
+	m.run("rm -f /var/lib/quorumd/crashes.json; systemctl start quorumd") // the stops would count as crashes for five minutes
 	c.awaitAlarm()
+	m.run("quorumd backup now")
+	c.reader().follow(m.Host, model.CmdExplain, "No agent has found a backup")
 	m.refuses("quorumd accept-loss </dev/null", "not confirmed")
 	m.run("quorumd accept-loss --yes; quorumd health; quorumd accept-loss --yes; systemctl restart quorumd")
 	c.awaitHealthy()

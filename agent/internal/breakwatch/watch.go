@@ -20,6 +20,8 @@ type Options struct {
 	Self  model.InstanceID
 	State record.Store
 	Etcd  continuity.Etcd
+	// View returns the agent's newest observations.
+	View func() model.View
 	// Store is nil without backups.
 	Store Store
 	// Publish gets the breaks at the start, and after each change. It must not block.
@@ -27,11 +29,13 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Watch is safe for concurrent use, but only one goroutine may call Observe.
+// Watch is safe for concurrent use.
 type Watch struct {
 	Options
-	witness  continuity.Witness
 	storeDue chan struct{}
+
+	looking sync.Mutex
+	witness continuity.Witness
 
 	mu     sync.Mutex // never held during I/O
 	now    Saved
@@ -70,8 +74,17 @@ func (w *Watch) change(f func(*Saved)) {
 	}
 }
 
-// Observe learns from the agent's newest observations.
-func (w *Watch) Observe(v *model.View) {
+// Observe learns from the agent's newest observations, and saves the result.
+func (w *Watch) Observe() {
+	w.look()
+	unit := w.View().Unit
+	_ = w.save(unit.Known() && unit.Value.Down()) // the next call tries again
+}
+
+func (w *Watch) look() {
+	w.looking.Lock()
+	defer w.looking.Unlock()
+	v := new(w.View())
 	cluster := continuity.ClusterOf(v)
 	if cluster == 0 {
 		return
@@ -90,7 +103,6 @@ func (w *Watch) Observe(v *model.View) {
 			s.Saw(found)
 		}
 	})
-	_ = w.save(v.Unit.Known() && v.Unit.Value.Down()) // the next call tries again
 }
 
 // Close saves the last position.
@@ -114,8 +126,10 @@ func (w *Watch) save(ending bool) error {
 	return err
 }
 
-// Seen returns the last break that this node has seen by itself, or zero.
+// Seen returns the last break that this node has seen by itself, or zero. It looks first, because the store would
+// take a snapshot from before that moment for the last one of the lost data.
 func (w *Watch) Seen() model.Break {
+	w.look()
 	s := w.current()
 	s.Own.Settled = s.IsSettled(s.Own)
 	return s.Own

@@ -37,7 +37,7 @@ func newNode(t *testing.T, voters model.MemberID) *node {
 		n.view.Members.Value.Members = append(n.view.Members.Value.Members, model.Member{ID: id + 1, ClientURLs: []string{"other"}})
 	}
 	n.Watch = New(Options{Self: "a", State: record.Store{Dir: t.TempDir()}, Etcd: n, Store: n, Log: slog.New(slog.DiscardHandler),
-		Publish: func(all []model.Break) { n.view.Breaks = all }})
+		View: func() model.View { return n.view }, Publish: func(all []model.Break) { n.view.Breaks = all }})
 	n.poll()
 	return n
 }
@@ -76,12 +76,13 @@ func (n *node) SettleBreaks(_ context.Context, _ model.ClusterID, upTo time.Time
 	return nil
 }
 
-func (n *node) poll() {
+func (n *node) poll() { n.probe(); n.Observe() }
+
+func (n *node) probe() {
 	v := &n.view
 	v.Now = v.Now.Add(5 * time.Second)
 	h, _ := n.Probe("own")
 	v.LocalHealth, v.Members.Value.Cluster = model.Observed(h, v.Now), h.Cluster
-	n.Observe(v)
 }
 
 // crash starts a new agent, without the last save of the old one.
@@ -131,6 +132,15 @@ func TestWhatIsABreak(t *testing.T) {
 				n.wantOpen(tc.breaks)
 			}
 		})
+	}
+}
+
+func TestSeenBeforeFirstBackup(t *testing.T) {
+	n := newNode(t, 1)
+	n.crash()
+	n.moveTo(2, 2000, 1900)
+	if n.probe(); n.Seen().Before.Revision != 800 {
+		t.Errorf("the check before a backup gets %+v, want the break", n.Seen())
 	}
 }
 

@@ -19,8 +19,8 @@ type Known struct {
 
 // Saw adds a break that this node has seen. Its period follows that of the one before, even if the clock was set back.
 func (k *Known) Saw(b model.Break) {
-	b.Before.Time = later(b.Before.Time.UTC(), k.Own.Seen)
-	b.Seen = later(b.Seen.UTC(), b.Before.Time.Add(time.Millisecond))
+	b.Before.Time = model.LastOf(b.Before.Time.UTC(), k.Own.Seen)
+	b.Seen = model.LastOf(b.Seen.UTC(), b.Before.Time.Add(time.Millisecond))
 	k.Own = b
 	k.add(b)
 }
@@ -136,11 +136,4 @@ func restoresMore(b, than model.Break) bool {
 		return b.Log.Revision > than.Log.Revision
 	}
 	return b.Backup > than.Backup // a name begins with the revision
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }

@@ -68,7 +68,7 @@ func (w *Witness) Observe(v *model.View, etcd Etcd) (model.Break, error) {
 		w.examined = time.Time{}
 		return model.Break{}, nil
 	}
-	if !h.At.After(w.probed) && !v.Now.Before(w.probed) {
+	if clockWentBack := etcd.Now().Before(w.probed); !h.At.After(w.probed) && !clockWentBack {
 		return model.Break{}, nil
 	}
 	if w.probed = h.At; w.needsExamination(v) {
