@@ -86,6 +86,7 @@ func TestOlderCopiesOnMachines(t *testing.T) {
 	whileStopped := func(script string) {
 		onAll("systemctl stop quorumd", "systemctl stop "+l.unit, "cd /var/lib/etcd; "+script, "systemctl start quorumd")
 	}
+	onAll(`ln -s "$(command -v quorumd)" /opt/bin/`) // for the PATH of the operator's shell
 	const putBack = "rm -r member; cp -a /root/copy member"
 	whileStopped("cp -a member /root/copy")
 	l.awaitHealthy()
@@ -110,7 +111,9 @@ func TestOlderCopiesOnMachines(t *testing.T) {
 
 // reader returns an operator who reads the status of these hosts.
 func (s *staticCluster) reader() operator {
-	return operator{t: s.t, ctx: s.t.Context(), host: func(node string) *systemdlab.Host {
+	ctx, cancel := context.WithTimeout(s.t.Context(), 2*forOneChange)
+	s.t.Cleanup(cancel)
+	return operator{t: s.t, ctx: ctx, host: func(node string) *systemdlab.Host {
 		return s.all[slices.IndexFunc(s.all, func(m *plainMachine) bool { return m.Name() == node })].Host
 	}}
 }
