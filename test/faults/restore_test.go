@@ -117,8 +117,16 @@ func (w *world) saveSnapshot(path string) error {
 
 // restore runs quorumd restore on a host, with the environment of the host's agent.
 func (w *world) restore(h *processhosts.Host, args ...string) (string, error) {
-	var environ []byte
-	err := w.await("the agent to run", func() (err error) {
+	environ, err := w.agentEnviron(h)
+	if err != nil {
+		return "", err
+	}
+	return w.restoreWith(environ, h, args...)
+}
+
+// agentEnviron waits until a host's agent runs, and returns its environment.
+func (w *world) agentEnviron(h *processhosts.Host) (environ []byte, err error) {
+	err = w.await("the agent to run", func() (err error) {
 		if m := h.Machine(); m != nil {
 			environ, err = os.ReadFile(fmt.Sprintf("/proc/%d/environ", m.UnitPID(processhosts.AgentUnit)))
 		}
@@ -127,9 +135,11 @@ func (w *world) restore(h *processhosts.Host, args ...string) (string, error) {
 		}
 		return err
 	})
-	if err != nil {
-		return "", err
-	}
+	return environ, err
+}
+
+// restoreWith is like restore, but also works while the agent is stopped.
+func (w *world) restoreWith(environ []byte, h *processhosts.Host, args ...string) (string, error) {
 	cmd := exec.CommandContext(w.ctx, w.Binaries().Quorumd, append([]string{"restore", "--yes", "--config", h.ConfigFile()}, args...)...)
 	for v := range bytes.SplitSeq(bytes.Trim(environ, "\x00"), []byte{0}) {
 		cmd.Env = append(cmd.Env, string(v))
