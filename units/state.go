@@ -142,6 +142,15 @@ func (s *session) properties(ctx context.Context, unit string) (map[string]any, 
 // StateIfActive is like [Conn.State], but for a unit that is not active, it reads only LoadState,
 // ActiveState and SubState. That is much cheaper.
 func (c *Conn) StateIfActive(ctx context.Context, unit string) (UnitState, error) {
+	s, err := c.BriefState(ctx, unit)
+	if s.ActiveState == ActiveStateActive {
+		return c.State(ctx, unit)
+	}
+	return s, err
+}
+
+// BriefState is like [Conn.State], but reads only LoadState, ActiveState and SubState.
+func (c *Conn) BriefState(ctx context.Context, unit string) (UnitState, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.CallTimeout)
 	defer cancel()
 	s, err := c.session(ctx)
@@ -149,7 +158,7 @@ func (c *Conn) StateIfActive(ctx context.Context, unit string) (UnitState, error
 		return UnitState{}, fmt.Errorf("read state of %s: %w", unit, err)
 	}
 	rows, err := s.systemd.ListUnitsByNamesContext(ctx, []string{unit})
-	if err != nil || len(rows) != 1 || rows[0].ActiveState == ActiveStateActive {
+	if err != nil || len(rows) != 1 {
 		return c.State(ctx, unit)
 	}
 	return UnitState{Name: unit, LoadState: rows[0].LoadState, ActiveState: rows[0].ActiveState, SubState: rows[0].SubState}, nil
@@ -174,7 +183,7 @@ func (c *Conn) MainPID(ctx context.Context, unit string) (int, error) {
 func (c *Conn) Inactive(ctx context.Context, units []string) ([]string, error) {
 	var inactive []string
 	for _, u := range units {
-		st, err := c.State(ctx, u)
+		st, err := c.BriefState(ctx, u)
 		switch {
 		case err != nil:
 			return nil, err

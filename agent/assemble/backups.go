@@ -54,7 +54,7 @@ func (n *node) openStore(ctx context.Context, p parts) (*backup.Store, error) {
 	options := p.forStore(StoreOptions(n.cfg.Backup))
 	options.Reserve = p.unit.Dirs().Reserve
 	options.Mounted = func(ctx context.Context, dir string) error {
-		unit, err := units.MissingMount(ctx, p.conn.StateIfActive, dir) // this runs for each file
+		unit, err := units.MissingMount(ctx, p.conn.BriefState, dir) // this runs for each file
 		if unit != "" {
 			return fmt.Errorf("%s is not mounted: to mount it, run: %s", dir, shell.Command("systemctl start", unit))
 		}

@@ -34,7 +34,7 @@ type Dirs struct {
 	running    atomic.Pointer[dirsOfRun]    // see ofRun
 	systemd    interface {
 		Service(ctx context.Context, unit string) (units.Service, error)
-		State(ctx context.Context, unit string) (units.UnitState, error)
+		BriefState(ctx context.Context, unit string) (units.UnitState, error)
 		MainPID(ctx context.Context, unit string) (int, error)
 	}
 }
@@ -95,6 +95,11 @@ func (e *Dirs) FindForStart(ctx context.Context) (datadir.Dirs, error) {
 	if err != nil {
 		return dirs, err
 	}
+	return e.forStart(ctx, dirs)
+}
+
+// forStart is like FindForStart, for a result of Find.
+func (e *Dirs) forStart(ctx context.Context, dirs datadir.Dirs) (datadir.Dirs, error) {
 	if data, err := datadir.Inspect(dirs); err != nil || !data.Empty {
 		return dirs, nil // damaged data also shows that etcd uses these directories
 	}
@@ -122,11 +127,20 @@ func (e *Dirs) Prepare(ctx context.Context, dirs datadir.Dirs) error {
 // MissingMount returns the name of an inactive mount unit for etcd's directories, or "" if there is
 // none.
 func (e *Dirs) MissingMount(ctx context.Context) (string, error) {
-	dirs, err := e.FindForStart(ctx)
+	found, err := e.Find(ctx)
 	if err != nil {
 		return "", err
 	}
-	return units.MissingMount(ctx, e.systemd.State, dirs.LogDir())
+	return e.missingMount(ctx, found)
+}
+
+// missingMount is like MissingMount, for a result of Find.
+func (e *Dirs) missingMount(ctx context.Context, found datadir.Dirs) (string, error) {
+	dirs, err := e.forStart(ctx, found)
+	if err != nil {
+		return "", err
+	}
+	return units.MissingMount(ctx, e.systemd.BriefState, dirs.LogDir())
 }
 
 // InUse reports whether a process uses the data directory of etcd's unit. For example, a Docker

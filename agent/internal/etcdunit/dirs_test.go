@@ -21,7 +21,7 @@ type stoppedUnit struct{ starts units.Service }
 func (u stoppedUnit) Service(context.Context, string) (units.Service, error) { return u.starts, nil }
 func (stoppedUnit) MainPID(context.Context, string) (int, error)             { return 0, nil }
 
-func (u stoppedUnit) State(context.Context, string) (units.UnitState, error) {
+func (u stoppedUnit) BriefState(context.Context, string) (units.UnitState, error) {
 	return units.UnitState{}, nil
 }
 
@@ -111,7 +111,7 @@ func TestDirsOfRun(t *testing.T) {
 // unmounted is a stopped unit on a machine whose mount unit for /srv/etcd is not active.
 type unmounted struct{ stoppedUnit }
 
-func (unmounted) State(_ context.Context, unit string) (units.UnitState, error) {
+func (unmounted) BriefState(_ context.Context, unit string) (units.UnitState, error) {
 	if unit == "srv-etcd.mount" {
 		return units.UnitState{LoadState: units.LoadStateLoaded, ActiveState: units.ActiveStateInactive}, nil
 	}

@@ -65,7 +65,10 @@ func (f *unitFailures) forget() {
 // Download returns the state of the download of etcd's image. Without the unit, or if an operator
 // has stopped it, no download is pending, and etcd's own unit gets the image.
 func (u *Unit) Download(ctx context.Context) model.Download {
-	s, err := u.Conn.State(ctx, units.ImageUnit)
+	s, err := u.Conn.BriefState(ctx, units.ImageUnit)
+	if err == nil && s.LoadState != units.LoadStateNotFound && s.SubState != "exited" {
+		s, err = u.Conn.State(ctx, units.ImageUnit)
+	}
 	switch {
 	case err != nil:
 		// Return no error, because this unit must not keep the agent from managing a member.
@@ -78,6 +81,6 @@ func (u *Unit) Download(ctx context.Context) model.Download {
 
 // Downloaded reports whether the unit that downloads etcd's image has succeeded.
 func (u *Unit) Downloaded(ctx context.Context) bool {
-	s, err := u.Conn.State(ctx, units.ImageUnit)
+	s, err := u.Conn.BriefState(ctx, units.ImageUnit)
 	return err == nil && s.SubState == "exited"
 }

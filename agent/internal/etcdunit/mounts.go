@@ -22,7 +22,7 @@ func (e *Dirs) Mounts(ctx context.Context, dirs datadir.Dirs) (model.Mounts, err
 		return "", err
 	}
 	for _, point := range points {
-		s, err := e.systemd.State(ctx, units.MountUnit(point))
+		s, err := e.systemd.BriefState(ctx, units.MountUnit(point))
 		if err != nil {
 			return "", err
 		}

@@ -48,7 +48,7 @@ func (d *Storage) Data() (model.Data, error) {
 		data.NoRecoverySpace = datadir.NoRecoverySpace(dirs.Data)
 	}
 	if data.Empty {
-		if data.Mount, err = d.Dirs.MissingMount(ctx); err != nil {
+		if data.Mount, err = d.Dirs.missingMount(ctx, dirs); err != nil {
 			return model.Data{}, err
 		}
 	}
