@@ -34,7 +34,7 @@ const (
 // minFleets is the number of fleets that can run under any load, so that another program cannot
 // block all tests. maxFleets is the limit if the processors are free, because many idle fleets
 // could become busy at the same time.
-var minFleets, maxFleets = 2 * runtime.NumCPU(), 7 * runtime.NumCPU()
+var minFleets, maxFleets = 3 * runtime.NumCPU(), 7 * runtime.NumCPU()
 
 // locks is the directory of the lock files. It is a fixed path, because TMPDIR can differ between
 // test binaries.
@@ -124,7 +124,7 @@ func ignore(err, expected error) error {
 // slowdown returns how much longer a computation takes than on an idle machine, for example 2 if it
 // takes twice as long. It measures for the duration d.
 func slowdown(ctx context.Context, d time.Duration) float64 {
-	const burst, rest = 10 * time.Millisecond, 190 * time.Millisecond
+	const burst, rest = 10 * time.Millisecond, 290 * time.Millisecond
 	runtime.LockOSThread() // threadTime only measures the current thread
 	defer runtime.UnlockOSThread()
 	var took, used time.Duration

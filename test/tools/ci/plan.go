@@ -67,6 +67,9 @@ const journeys = "RUN=^Test(JourneyOnAWS|JourneyOnMachines|JourneyWithKubeadm)$$
 // gateHosts selects the gate's other tests on systemd hosts.
 const gateHosts = "RUN=^Test(Fleet|Reboots|Guard|RestoreWithoutAgent|Access|CATheftAfterSkippedStep|JoinWithExpiredCertificates)$$"
 
+// frugalHosts gives each etcd on a systemd host one thread, see test/kit/frugal.
+const frugalHosts = "QUORUMD_LAB_ENV=GOMAXPROCS=1"
+
 // gatePlan returns the run that each change must pass. The parts test and race include the saved inputs of the fuzz tests.
 func gatePlan() plan {
 	return plan{
@@ -76,8 +79,8 @@ func gatePlan() plan {
 			{{name: "race", vars: []string{"PACKAGES=$(CONCURRENT)"}}, {name: "etcd-versions", vars: []string{"VERSIONS=3.5"}}, {name: "emulator-check"}},
 			{{name: "test-all", restOf: "$(OTHERS)"}, {name: "demo"}, histories},
 			{
-				{name: "journeys", target: "e2e", vars: []string{"PACKAGES=./test/e2e", journeys}},
-				{name: "e2e", vars: []string{"PACKAGES=./test/e2e", gateHosts}},
+				{name: "journeys", target: "e2e", vars: []string{"PACKAGES=./test/e2e", journeys, frugalHosts}},
+				{name: "e2e", vars: []string{"PACKAGES=./test/e2e", gateHosts, frugalHosts}},
 				{name: "faults", vars: []string{"RUN=^Test(Faults|Judge|Probe|KillsAtEachAction)$$", "FLAGS=-core"}},
 				{name: "restores", vars: []string{"RUN=^Test(Seeds|Interrupted|SecondRestore)$$", "RESTORES=2"}},
 				{name: "histories", vars: []string{"HISTORIES=1"}},

@@ -303,6 +303,9 @@ func (h *Host) bootOnce(begin time.Time) (int, error) {
 	}()
 
 	cmd := h.nspawn(context.Background(), boot, "--notify-ready=yes", "--console=read-only", "--boot")
+	if variable := os.Getenv("QUORUMD_LAB_ENV"); variable != "" { // NAME=VALUE, for each service of the host
+		cmd.Args = append(cmd.Args, "systemd.setenv="+variable)
+	}
 	cmd.Env = append(cmd.Env, "NOTIFY_SOCKET="+path)
 	cmd.Stdout, cmd.Stderr = console, console
 	h.mu.Lock() // PowerOff must not run between this check and the start of nspawn
