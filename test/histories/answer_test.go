@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,11 +58,13 @@ func (l *lab) history(h host, pattern string) (answer, error) {
 
 // gap is a part that a command has not read. A bound that it does not name is zero.
 type gap struct {
+	history
 	text        string
-	cluster     model.ClusterID
 	first, last int64
 	from, until time.Time
 }
+
+var historyNumber = regexp.MustCompile(`\(history (\d)\)`)
 
 var gapLine = regexp.MustCompile(`^(.+?) of cluster ([0-9a-f]+)(?:, from (\S+Z))?(?:, until (\S+Z))?: `)
 
@@ -72,6 +75,9 @@ func parseGap(line string) (gap, error) {
 	}
 	g.from, _ = time.Parse(time.RFC3339, m[3]) // zero if it is missing
 	g.until, _ = time.Parse(time.RFC3339, m[4])
+	if number := historyNumber.FindStringSubmatch(line); number != nil {
+		g.breaks = int(number[1][0] - '1')
+	}
 	is := func(format string, into ...any) bool { _, err := fmt.Sscanf(m[1], format, into...); return err == nil }
 	switch {
 	case m[1] == "the writes", is("the revisions from %d to at least", &g.first), is("the revisions up to %d", &g.last), is("revisions %d to %d", &g.first, &g.last):
@@ -93,14 +99,17 @@ func (g gap) overlaps(from, to time.Time) bool {
 	return to.After(g.from.Add(-vagueness)) && (g.until.IsZero() || from.Before(g.until.Add(vagueness)))
 }
 
-// hasRevision reports whether a gap names the revision of a write. Another history can have the same one.
-func (g gap) hasRevision(w write) bool {
-	return w.cluster == g.cluster && w.revision >= g.first && (g.last == 0 || w.revision <= g.last)
+// hasRevision reports whether a gap names the revision of a write in a history.
+func (g gap) hasRevision(of history, w write) bool {
+	return of == g.history && w.revision >= g.first && (g.last == 0 || w.revision <= g.last)
 }
 
-// contains reports whether an operator would look for a write in a gap. One without a beginning includes the
-// clusters before its own.
-func (g gap) contains(w write) bool {
-	isEarlier := g.first == 0 && g.from.IsZero() && w.cluster != g.cluster && w.ended.Before(g.until.Add(vagueness))
-	return isEarlier || g.hasRevision(w) && g.overlaps(w.began, w.ended)
+// names reports whether an operator would look for a write in one of the gaps. If the answer has nothing of the
+// write's cluster, a gap without a beginning includes it.
+func (a answer) names(of history, w write) bool {
+	hasCluster := slices.ContainsFunc(a.changes, func(v version) bool { return v.cluster == w.cluster })
+	return slices.ContainsFunc(a.gaps, func(g gap) bool {
+		isEarlier := !hasCluster && g.first == 0 && g.from.IsZero() && w.cluster != g.cluster
+		return (isEarlier || g.hasRevision(of, w)) && g.overlaps(w.began, w.ended)
+	})
 }

@@ -193,4 +193,7 @@ func (l *lab) replaceData(r *rand.Rand, fill func(member string)) {
 	l.must(m.StartUnit(processhosts.AgentUnit))
 	l.awaitHealthy()
 	l.awaitLogs(l.stored, h) // the writes that were not uploaded are gone
+	if r.IntN(2) == 0 {
+		l.succeed(h, "quorumd accept-loss --yes")
+	}
 }

@@ -73,6 +73,8 @@ func (l *lab) historyAt(c model.ClusterID, t time.Time) history {
 	return history{c, breaks}
 }
 
+func (l *lab) historyOf(w write) history { return l.historyAt(w.cluster, w.ended) }
+
 // judgeAll compares the answer of each node with the record.
 func (l *lab) judgeAll() (all []answer) {
 	began := time.Now()
@@ -83,7 +85,7 @@ func (l *lab) judgeAll() (all []answer) {
 		missing := a.lacks(due)
 		// On an overloaded machine, an upload can take longer than the command waits.
 		needless := result.During(l.stored, time.Now(), l.checkExcused(a, due, missing))
-		if err := errors.Join(a.checkWritten(l.clients.sent()), a.checkNamed(missing), needless); err != nil {
+		if err := errors.Join(a.checkWritten(l.clients.sent()), l.checkNamed(a, missing), needless); err != nil {
 			l.must(fmt.Errorf("%w\n%s", err, a))
 		}
 		l.counts.add("~ answers judged", 1)
@@ -97,11 +99,11 @@ func (l *lab) judgeAll() (all []answer) {
 
 // lacks returns the writes that have no row.
 func (a answer) lacks(writes []write) []write {
-	rows := map[version]int{}
+	rows := map[version]bool{}
 	for _, v := range a.changes {
-		rows[v]++
+		rows[v] = true
 	}
-	return slices.DeleteFunc(slices.Clone(writes), func(w write) bool { return rows[w.version] > 0 })
+	return slices.DeleteFunc(slices.Clone(writes), func(w write) bool { return rows[w.version] })
 }
 
 // checkWritten returns an error if a row is no write, or repeats one. A request without a response can have any revision.
@@ -126,9 +128,9 @@ func (a answer) checkWritten(sent []write) error {
 }
 
 // checkNamed returns an error unless each missing write is in a gap.
-func (a answer) checkNamed(missing []write) error {
+func (l *lab) checkNamed(a answer, missing []write) error {
 	return none(slices.DeleteFunc(slices.Clone(missing), func(w write) bool {
-		return slices.ContainsFunc(a.gaps, func(g gap) bool { return g.contains(w) })
+		return a.names(l.historyOf(w), w)
 	}), "writes are neither shown nor in a gap")
 }
 
@@ -138,9 +140,7 @@ func (l *lab) checkExcused(a answer, due, missing []write) error {
 	err := none(slices.DeleteFunc(slices.Clone(missing), isExcused), "writes are missing although the members were healthy")
 	for _, g := range a.gaps {
 		named := slices.DeleteFunc(slices.Clone(due), func(w write) bool {
-			isInside := w.began.After(g.from) && (g.until.IsZero() || w.ended.Before(g.until))
-			isOfOtherHistory := l.historyAt(w.cluster, w.ended) != l.historyAt(g.cluster, cmp.Or(g.from, g.until))
-			return !g.hasRevision(w) || !isInside || isOfOtherHistory || isExcused(w)
+			return !g.hasRevision(l.historyOf(w), w) || isExcused(w)
 		})
 		err = errors.Join(err, none(named, "writes of healthy members are in the gap "+g.text),
 			unless(l.isExcused(a.host, g.overlaps), "the members were healthy during the gap %s", g.text))

@@ -75,6 +75,7 @@ func newLab(t *testing.T, s setup, bin processhosts.Binaries, s3 string, counts 
 		env = append(env, "QUORUMD_ETCD_UNIT=none")
 	}
 	cfg := processhosts.Config{Binaries: bin, Logs: logs, Hook: patience, AgentEnv: env, Backups: true, LocalStores: s.store == local}
+	cfg.EtcdEnv = []string{"ETCD_UNSAFE_NO_FSYNC=true"} // all fleets share one disk, and only processes end
 	if s.store == shared {
 		cfg.BackupURL = "s3://" + s3proc.Bucket + "/" + filepath.Base(logs)
 	}

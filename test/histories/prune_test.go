@@ -60,7 +60,7 @@ func (l *lab) prune(r *rand.Rand) {
 
 // excuseUpTo excuses the writes of a history that a snapshot contains.
 func (l *lab) excuseUpTo(h host, of history, s snapshot) {
-	in := slices.DeleteFunc(l.clients.acknowledged(), func(w write) bool { return l.historyAt(w.cluster, w.ended) != of || w.revision > s.Revision })
+	in := slices.DeleteFunc(l.clients.acknowledged(), func(w write) bool { return l.historyOf(w) != of || w.revision > s.Revision })
 	if len(in) > 0 {
 		l.excuse(h, in[0].began, in[len(in)-1].ended)
 	}
