@@ -22,6 +22,8 @@ func TestLogTwoHistories(t *testing.T) {
 		u := l.uploader(m).start().sync()
 		got(c.Put(l.ctx, "/key", "first "+name))
 		got(c.Put(l.ctx, "/key", "second "+name))
+		got(c.Put(l.ctx, "/same", "first"))
+		got(c.Put(l.ctx, "/same", "second")) // as in an older copy of the data
 		defer func() { u.sync().stop() }()
 		return l.mistake(c, "/"+name+"/")
 	}
@@ -51,6 +53,9 @@ func TestLogTwoHistories(t *testing.T) {
 		// The key has revision 3 now, but only in the second history has that write made its value.
 		if p := plan(got(log.Changed(l.ctx, keychange.Revisions{{First: 3, Last: 3}}))); len(p.Replace) != i {
 			t.Errorf("history %d: the undo replaces %v, want %d keys", log.Number, p.Replace, i)
+		}
+		if p := plan(got(log.Changed(l.ctx, keychange.Revisions{{First: 5, Last: 5}}))); len(p.Replace) != 1 {
+			t.Errorf("history %d: the undo of a write that both have replaces %v, want one key", log.Number, p.Replace)
 		}
 	}
 }

@@ -56,6 +56,8 @@ type Logged struct {
 	values *os.File
 	// allChanges reports whether the selection has each change in its revisions, and not only the deletions.
 	allChanges bool
+	// broken reports whether the data has gone back since. The same revision can then be another write.
+	broken bool
 }
 
 // Close removes the temporary file with the values.
@@ -83,7 +85,15 @@ func (l *Logged) undo(e keychange.Event) {
 	if _, deletedBetween := l.later[string(e.Key)]; k == nil || deletedBetween || revisionOf(e.Before) != k.own {
 		k = l.set(e, e.Lost())
 	}
-	k.own, k.twice = revisionOf(e.After), false
+	k.twice = false
+	k.setOwn(e.After)
+}
+
+// setOwn notes what the change to undo has left of a key.
+func (k *key) setOwn(v *keychange.Version) {
+	if k.own = revisionOf(v); v != nil {
+		k.ownSum = v.Sum
+	}
 }
 
 // revisionOf returns 0 for a key that does not exist.
@@ -111,11 +121,8 @@ func (l Log) read(ctx context.Context, t replay.Tail, choose func(*Logged, repla
 		found.Close()
 		return nil, 0, err
 	}
-	if found.end = end.Revision; end.Broken { // the same revision in the running cluster can be another write
+	if found.end, found.broken = end.Revision, end.Broken; end.Broken {
 		found.end = math.MaxInt64
-		for _, k := range found.keys {
-			k.own = 0
-		}
 	}
 	return found, end.Revision, nil
 }
@@ -216,7 +223,7 @@ func (l Log) Written(ctx context.Context, run keychange.Run) (*Logged, error) {
 			return false
 		}
 		if k := found.set(e, e.Before); e.After != nil {
-			k.own = c.Revision
+			k.own, k.ownSum = c.Revision, e.After.Sum
 		}
 		return true
 	})

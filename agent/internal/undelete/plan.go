@@ -30,8 +30,9 @@ type key struct {
 	name string
 	// want is nil if the key should not exist.
 	want *keychange.Version
-	// own is the revision at which the change to undo has written the key, or 0.
-	own int64
+	// own is the revision at which the change to undo has written the key, or 0. ownSum is the sum of that value.
+	own    int64
+	ownSum keychange.Sum
 	// twice reports whether the selection has several deletions of the key.
 	twice bool
 	// inSnapshot is set if the value is in Job.Snapshot.
@@ -150,6 +151,9 @@ func (j Job) later(name string) (deletion, bool) {
 
 // add decides what happens to a key.
 func (p *Plan) add(k *key) {
+	if l := p.job.Logged; l != nil && l.broken && k.seen.Sum != k.ownSum {
+		k.own = 0
+	}
 	later, deletedLater := p.job.later(k.name)
 	lostNewer := deletedLater && k.want != nil && later.lost != k.want.Sum && !k.seen.Exists()
 	// A selection of deletions can be repeated after a client has deleted the same values again.
