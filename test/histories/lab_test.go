@@ -177,7 +177,9 @@ func (l *lab) awaitHealthy() {
 			var s struct{ Cluster peer.Cluster }
 			body, getErr := h.Get(ctx, h.StatusURL())
 			err = cmp.Or(err, getErr, json.Unmarshal(body, &s))
-			if err = cmp.Or(err, unless(s.Cluster.Voters == l.size() && s.Cluster.Healthy == l.size(), "%s: %s", h.ID, s.Cluster.Text)); err == nil {
+			// The agent takes the restarts by an owner for crashes, and then distrusts the member for minutes.
+			areHealthy := s.Cluster.Healthy == l.size() || l.platform == single
+			if err = cmp.Or(err, unless(s.Cluster.Voters == l.size() && areHealthy, "%s: %s", h.ID, s.Cluster.Text)); err == nil {
 				_, err = l.clients.read(ctx, h, probeKey)
 			}
 		}

@@ -53,8 +53,10 @@ func (l *lab) undo(m mistake, a answer) {
 	for _, c := range others {
 		l.must(unless(after[c.key] == before[c.key], "the undo has changed %s, which its request has not: %s", c.key, p))
 	}
-	for _, c := range spoiled {
-		l.must(unless(after[c.key].change == c, "after the undo, %s is %q, want %q: %s", c.key, after[c.key].value, c.value, p))
+	for i, c := range spoiled {
+		// A restore of older data is a later change of the key, which the undo need not overrule.
+		keepsLater := before[c.key].value != m.wrong[i].value && after[c.key] == before[c.key]
+		l.must(unless(after[c.key].change == c || keepsLater, "after the undo, %s is %q, want %q: %s", c.key, after[c.key].value, c.value, p))
 		if after[c.key] != before[c.key] { // the next answers show any other write of the command as not written
 			l.clients.add(write{after[c.key], began, time.Now()})
 		}
