@@ -18,6 +18,7 @@ func (n *node) watchBreaks(ctx context.Context, g *errgroup.Group, loop *agent.A
 	w := breakwatch.New(breakwatch.Options{Self: self.Instance, State: n.store, Etcd: breakwatch.Through(ctx, p.client), View: n.view(self), Publish: loop.SetBreaks, Log: n.log})
 	if b := n.backups.Load(); b != nil {
 		w.Store, b.SeenBreak, b.FoundBreaks = checkedStore{b.Store, b}, w.Seen, w.Found
+		b.ContinuesElsewhere = w.ContinuesElsewhere
 		g.Go(func() error { w.FollowStore(ctx); return nil })
 	}
 	n.breaks.Store(w)
@@ -38,6 +39,10 @@ type checkedStore struct {
 
 func (s checkedStore) CheckHistory(ctx context.Context) ([]model.Break, error) {
 	return s.member.CheckHistory(ctx)
+}
+
+func (s checkedStore) Breaks(ctx context.Context, cluster model.ClusterID) ([]model.Break, error) {
+	return s.BreaksOfRunning(ctx, cluster)
 }
 
 // acceptLoss serves quorumd accept-loss.

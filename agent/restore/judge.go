@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/etcd/api/v3/version"
 
@@ -58,12 +59,28 @@ func judgeSnapshot(ctx context.Context, s *Data, on Target, o Options) (v Verdic
 	data.Members = append(data.Members, s.Contents.Removed...)
 	node := on.read()
 	node.Supported, node.Store = version.Version, readStore(ctx, on.Config, s, o)
+	if s.Store != nil && isLostSuccessor(ctx, s, node.Clusters) {
+		node.Clusters = append(node.Clusters, s.Cluster)
+	}
 	if ctx.Err() != nil {
 		return v, nil, context.Cause(ctx)
 	}
 	namesCluster := o.Moment != nil && o.Moment.Cluster != 0
 	v = judge.Judge(data, node, judge.Flags{OtherCluster: o.OtherCluster || namesCluster, DropLeases: o.DropLeases})
 	return v, data.LeasedKeys, v.Err()
+}
+
+// isLostSuccessor reports whether the data is what a node had before its emptied etcd got an earlier id again.
+func isLostSuccessor(ctx context.Context, s *Data, own []model.ClusterID) bool {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	return !slices.Contains(own, s.Cluster) && slices.ContainsFunc(own, func(id model.ClusterID) bool {
+		if id == 0 {
+			return false
+		}
+		all, _ := s.Store.BreaksOfRunning(ctx, id) // after an error, the data counts as that of another cluster
+		return model.StoredSnapshot{Name: model.OldestUnsettled(all).Backup}.Cluster() == s.Cluster
+	})
 }
 
 // storedRevision returns the highest revision in the configured backup store. Without backup.url, it reads the store

@@ -70,6 +70,15 @@ func TestEmptiedKubeadmNode(t *testing.T) {
 	c.restorePrepared()
 	c.mustHave("/registry/configmaps/", maps)
 	c.awaitHealthy()
+
+	t.Log("step: the restored cluster is emptied, and gets the first id again")
+	pods := c.fillLogged("/registry/pods/")
+	whileStopped("rm -r member")
+	c.awaitAlarm()
+	c.reader().follow(m.Host, model.CmdPrepareRestore, wentBack+".*--time")
+	c.restorePrepared()
+	c.mustHave("/registry/pods/", pods)
+	c.awaitHealthy()
 }
 
 // TestOlderCopiesOnMachines gives all members an older copy of their directories.

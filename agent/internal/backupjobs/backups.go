@@ -43,6 +43,8 @@ type Backups struct {
 	turn   turn
 	// SeenBreak returns the last break that the node has seen without the store, or zero. It can be nil.
 	SeenBreak func() model.Break
+	// ContinuesElsewhere reports whether other voters still serve the history that the node's member has left. It can be nil.
+	ContinuesElsewhere func() bool
 	// FoundBreaks gets each result of CheckHistory that is not empty. It can be nil.
 	FoundBreaks func([]model.Break)
 

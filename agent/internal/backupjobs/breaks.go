@@ -13,7 +13,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// unrecordedBreak is the error of a check that has found a break, but could not store it.
+// unrecordedBreak is the error of a check that has found a break, but has not stored it.
 type unrecordedBreak struct{ error }
 
 func (e unrecordedBreak) Unwrap() error { return e.error }
@@ -32,7 +32,19 @@ func (b *Backups) CheckHistory(ctx context.Context) ([]model.Break, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := b.compareWithTip(ctx, db, tip)
+	record, err := b.compareWithTip(ctx, db, tip)
+	switch {
+	case err != nil, record == nil && len(tip.Breaks) == 0:
+		return nil, err
+	case record == nil:
+	case b.ContinuesElsewhere != nil && b.ContinuesElsewhere():
+		return nil, unrecordedBreak{errors.New("the node's member serves other data than the former voters, under the same cluster id, so it uploads nothing")}
+	default:
+		if err := record(); err != nil {
+			return nil, unrecordedBreak{err}
+		}
+	}
+	all, err := b.Store.BreaksOfRunning(ctx, db.Cluster)
 	if len(all) > len(tip.Breaks) {
 		last := all[len(all)-1]
 		b.Log.Warn("recorded a break in the backups", "revision_before", last.Before.Revision, "revision", db.Revision, "kept", last.Backup)
@@ -56,33 +68,31 @@ func (b *Backups) checkBeforeUpload(ctx context.Context) (checked bool, _ error)
 	return err == nil, nil
 }
 
-// compareWithTip returns the breaks after the comparison.
-func (b *Backups) compareWithTip(ctx context.Context, db etcd.Database, tip backup.Tip) (_ []model.Break, err error) {
+// compareWithTip returns the function that records a new break, or nil if there is none.
+func (b *Backups) compareWithTip(ctx context.Context, db etcd.Database, tip backup.Tip) (record func() error, err error) {
 	if b.isBehind(db, tip) {
 		if db, err = b.caughtUp(ctx, db.Cluster); err != nil {
-			return tip.Breaks, err
+			return nil, err
 		}
 	}
 	now, end := time.Now(), backup.EntryID{Index: tip.Range.End.Last.Index, Sum: tip.Range.End.Sum}
 	has := func(e backup.EntryID) bool { return b.sumOf(ctx, db, e.Index) == e.Sum }
 	switch sum, seen := b.sumOf(ctx, db, end.Index), b.seenBreak(); {
 	case slices.ContainsFunc(tip.Lost, has): // an operator has put the lost data back
-		if err = b.Store.RecordBreak(ctx, tip, now, backup.EntryID{}); err == nil {
-			err = b.Store.SettleBreaks(ctx, db.Cluster, now)
-		}
+		return func() error {
+			if err := b.Store.RecordBreak(ctx, tip, now, backup.EntryID{}); err != nil {
+				return err
+			}
+			return b.Store.SettleBreaks(ctx, db.Cluster, now)
+		}, nil
 	case db.Applied < end.Index, sum != "" && sum != end.Sum:
-		err = b.Store.RecordBreak(ctx, tip, now, end)
+		return func() error { return b.Store.RecordBreak(ctx, tip, now, end) }, nil
 	case b.isBehind(db, tip):
-		err = b.Store.RecordBreak(ctx, tip, now, backup.EntryID{})
+		return func() error { return b.Store.RecordBreak(ctx, tip, now, backup.EntryID{}) }, nil
 	case seen.Cluster == db.Cluster && !seen.Settled && !slices.ContainsFunc(tip.Breaks, seen.Same):
-		err = b.Store.RecordEarlierBreak(ctx, tip, seen.Seen)
-	default:
-		return tip.Breaks, nil
+		return func() error { return b.Store.RecordEarlierBreak(ctx, tip, seen.Seen) }, nil
 	}
-	if err != nil {
-		return tip.Breaks, unrecordedBreak{err}
-	}
-	return b.Store.Breaks(ctx, db.Cluster)
+	return nil, nil
 }
 
 func (b *Backups) seenBreak() model.Break {

@@ -43,6 +43,11 @@ func TestLostDataReturns(t *testing.T) {
 	u.wantBreaks("at first", 0, true)
 
 	disk := l.swapData("")
+	u = l.uploader(m)
+	u.ContinuesElsewhere = func() bool { return true }
+	if _, err := u.Upload(l.ctx, func(int64, int64) {}); err == nil || len(got(l.store.Breaks(l.ctx, l.id))) > 0 {
+		t.Errorf("while other voters have the data: got the error %v; want one, and no break", err)
+	}
 	u = l.uploader(m).start().sync()
 	u.stop()
 	b := u.wantBreaks("without the disk", 1, false)

@@ -135,6 +135,12 @@ func (w *Watch) Seen() model.Break {
 	return s.Own
 }
 
+// ContinuesElsewhere reports whether other voters still serve the history that this node's member has left.
+func (w *Watch) ContinuesElsewhere() bool {
+	own, err := w.Etcd.Probe(w.View().Self.ClientURL)
+	return err == nil && w.current().Position.ContinuesElsewhere(w.Etcd, own)
+}
+
 // Found adds the breaks that this node's store has recorded.
 func (w *Watch) Found(stored []model.Break) {
 	w.change(func(s *Saved) {

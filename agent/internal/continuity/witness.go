@@ -110,7 +110,7 @@ func (w *Witness) examine(v *model.View, etcd Etcd) (found model.Break, err erro
 	if err != nil {
 		return found, err
 	}
-	if wentBack && w.Last.continuesElsewhere(etcd, h) {
+	if wentBack && w.Last.ContinuesElsewhere(etcd, h) {
 		return found, nil
 	}
 	next := positionOf(v, h, began, Landmark{})
@@ -172,9 +172,9 @@ func (p Position) isLostIn(h model.Health, etcd Etcd, url string) (bool, error) 
 	return etcd.Lacks(url, p.Landmark)
 }
 
-// continuesElsewhere reports whether another voter still serves the history. kubeadm's first node founds a cluster of
+// ContinuesElsewhere reports whether another voter still serves the history. kubeadm's first node founds a cluster of
 // its own if it starts empty, and a restore would then destroy the newer data of the others.
-func (p Position) continuesElsewhere(etcd Etcd, own model.Health) bool {
+func (p Position) ContinuesElsewhere(etcd Etcd, own model.Health) bool {
 	return slices.ContainsFunc(p.Others, func(url string) bool {
 		h, err := caughtUp(etcd, url, own.Cluster)
 		return err == nil && h.Leader != own.Leader && !p.isAheadOf(h)
