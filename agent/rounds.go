@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // roundLimit is how long after the beginning of a round the loop waits for its polls. Healthy
@@ -27,7 +29,7 @@ func newRounds(origin time.Time) *rounds {
 
 // untilNext returns the pause before the next poll of a source. It is at most the interval.
 func (r *rounds) untilNext(every time.Duration) time.Duration {
-	return every - time.Since(r.origin)%every
+	return sleep.UntilBeat(r.origin, every)
 }
 
 // run runs a poll as a part of the current round. Only a regular poll begins a new round, so the loop

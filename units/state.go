@@ -179,6 +179,16 @@ func (c *Conn) MainPID(ctx context.Context, unit string) (int, error) {
 	return int(pid), nil
 }
 
+// InvocationID reads only that field of [UnitState].
+func (c *Conn) InvocationID(ctx context.Context, unit string) (string, error) {
+	var id []byte
+	err := c.callService(ctx, busCall{"org.freedesktop.systemd1", unitPath(unit), "org.freedesktop.DBus.Properties.Get", []any{"org.freedesktop.systemd1.Unit", "InvocationID"}}, &id)
+	if err != nil {
+		return "", fmt.Errorf("read invocation id of %s: %w", unit, err)
+	}
+	return hex.EncodeToString(id), nil
+}
+
 // Inactive returns which of these units are not active, each with the reason.
 func (c *Conn) Inactive(ctx context.Context, units []string) ([]string, error) {
 	var inactive []string

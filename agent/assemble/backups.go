@@ -35,7 +35,7 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 	all.Backups, all.ReviewBackups = b, b.Review
 	if c.Log.On() {
 		b.KeepLog = c.Log.Keep
-		all.UploadLog = (&backupjobs.LogUploader{Backups: b, Every: c.Log.Every, GapWait: backuprules.GapWait, Checked: n.logChecked, Made: n.backupMade}).Run
+		all.UploadLog = (&backupjobs.LogUploader{Backups: b, Every: c.Log.Every, Origin: n.started, GapWait: backuprules.GapWait, Checked: n.logChecked, Made: n.backupMade}).Run
 	}
 	if b.Keep = c.Keep; b.Keep.On() || c.Log.On() {
 		all.PruneBackups = b.Prune

@@ -37,7 +37,7 @@ func mayHaveOwnStore(cfg config.Config) bool {
 
 // awaitNextNote ends together with a round of the agent's polls, because each further wake-up costs processor time.
 func (n *node) awaitNextNote(ctx context.Context) bool {
-	return sleep.For(ctx, noteBackupsEvery-time.Since(n.started)%noteBackupsEvery)
+	return sleep.For(ctx, sleep.UntilBeat(n.started, noteBackupsEvery))
 }
 
 // noteOtherBackups saves the backups that the other agents report, until ctx ends.

@@ -132,7 +132,7 @@ func (n *node) openLeft(ctx context.Context, g *errgroup.Group, left []service, 
 // yieldPorts returns an error if etcd does not run, and its settings now have one of the agent's ports. systemd
 // then starts the agent again, without that port. The result is nil when ctx ends.
 func (n *node) yieldPorts(ctx context.Context) error {
-	for sleep.For(ctx, portsEvery) {
+	for sleep.For(ctx, sleep.UntilBeat(n.started, portsEvery)) {
 		if p := n.published(); p != nil && !p.View.Unit.Value.Down() {
 			continue
 		}

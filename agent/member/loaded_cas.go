@@ -45,11 +45,11 @@ func (l *LoadedCAs) mayDiffer(ctx context.Context) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	u, c := l.Unit, l.Unit.Config
-	unit, err := u.Conn.State(ctx, c.Unit)
+	run, err := u.Conn.InvocationID(ctx, c.Unit)
 	if err != nil {
 		return l.differ
 	}
-	state := loadedState{unit.InvocationID, fileVersions(c.CAFile, c.PeerCAFile), fileVersions(c.CertFile, c.PeerCertFile)}
+	state := loadedState{run, fileVersions(c.CAFile, c.PeerCAFile), fileVersions(c.CertFile, c.PeerCertFile)}
 	if state == l.state {
 		return l.differ
 	}

@@ -15,3 +15,13 @@ func For(ctx context.Context, d time.Duration) bool {
 		return true
 	}
 }
+
+// UntilBeat returns the time until the next multiple of an interval after origin. Loops with the same origin wake
+// the process together, and most processor time of an idle agent goes into waking up. Without an origin, it returns
+// the interval.
+func UntilBeat(origin time.Time, every time.Duration) time.Duration {
+	if origin.IsZero() {
+		return every
+	}
+	return every - time.Since(origin)%every
+}

@@ -38,6 +38,8 @@ type LogUploader struct {
 	*Backups
 	// Every is the interval between two uploads.
 	Every time.Duration
+	// Origin is for [sleep.UntilBeat].
+	Origin time.Time
 	// GapWait is how long the other nodes get to upload entries that this node's member lacks. After that,
 	// this node begins a new range.
 	GapWait time.Duration
@@ -208,7 +210,7 @@ func (u *logUpload) repeat(task context.Context, last time.Time) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(task))
 	defer cancel()
 	defer context.AfterFunc(task, func() { sleep.For(ctx, lastUploadTimeout); cancel() })()
-	for sleep.For(task, min(readLogEvery, time.Until(last.Add(u.Every)))) {
+	for sleep.For(task, min(sleep.UntilBeat(u.Origin, readLogEvery), time.Until(last.Add(u.Every)))) {
 		if time.Since(last) < u.Every {
 			if err := u.poll(ctx); err != nil {
 				return err

@@ -150,7 +150,13 @@ func (t *logTimes) age() time.Duration {
 // store, it also reads the member's index.
 func (l *LogUploader) noteTimes(ctx context.Context, times *logTimes) {
 	const late = readLogEvery + readLogEvery/4 // uploads that work make a note before that
-	for sleep.For(ctx, max(late-times.age(), readLogEvery/2)) {
+	pause := func() time.Duration {
+		if age := times.age(); age > readLogEvery/2 {
+			return max(late-age, readLogEvery/4)
+		}
+		return sleep.UntilBeat(l.Origin, readLogEvery) + time.Millisecond // just after the next poll
+	}
+	for sleep.For(ctx, pause()) {
 		l.renewCaughtUp(ctx, times)
 		if times.age() < late {
 			continue

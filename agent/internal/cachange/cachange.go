@@ -63,6 +63,8 @@ type Observer struct {
 	Log          *slog.Logger
 	// InFile reports whether each node has its own copy of the store.
 	InFile bool
+	// Origin is for [sleep.UntilBeat].
+	Origin time.Time
 
 	last atomic.Pointer[survey]
 }
@@ -70,7 +72,7 @@ type Observer struct {
 // Run follows the other agents, and keeps the warnings current, until ctx ends. It opens no connection unless
 // something is left of a replacement.
 func (o *Observer) Run(ctx context.Context) {
-	for sleep.For(ctx, observeEvery) {
+	for sleep.For(ctx, sleep.UntilBeat(o.Origin, observeEvery)) {
 		o.Follow(ctx)
 		o.Survey(ctx)
 	}
