@@ -98,6 +98,23 @@ func (s *Store) BreaksOfRunning(ctx context.Context, cluster model.ClusterID) ([
 	return all, nil
 }
 
+// LostSuccessors returns the successors whose data was lost when etcd started with one of these ids again.
+func (s *Store) LostSuccessors(ctx context.Context, ids []model.ClusterID) (lost []model.ClusterID, _ error) {
+	for _, id := range ids {
+		if id == 0 {
+			continue
+		}
+		all, err := s.BreaksOfRunning(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		if last := (model.StoredSnapshot{Name: model.OldestUnsettled(all).Backup}).Cluster(); last != 0 && last != id {
+			lost = append(lost, last)
+		}
+	}
+	return lost, nil
+}
+
 // recordedBreaksOf lists only the short directory with the records.
 func (s *Store) recordedBreaksOf(ctx context.Context, cluster model.ClusterID) (breaks, error) {
 	found, err := s.files.list(ctx, finalDir+cluster.String()+"/")

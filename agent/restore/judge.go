@@ -74,13 +74,8 @@ func judgeSnapshot(ctx context.Context, s *Data, on Target, o Options) (v Verdic
 func isLostSuccessor(ctx context.Context, s *Data, own []model.ClusterID) bool {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	return !slices.Contains(own, s.Cluster) && slices.ContainsFunc(own, func(id model.ClusterID) bool {
-		if id == 0 {
-			return false
-		}
-		all, _ := s.Store.BreaksOfRunning(ctx, id) // after an error, the data counts as that of another cluster
-		return model.StoredSnapshot{Name: model.OldestUnsettled(all).Backup}.Cluster() == s.Cluster
-	})
+	lost, _ := s.Store.LostSuccessors(ctx, own) // after an error, the data counts as that of another cluster
+	return slices.Contains(lost, s.Cluster)
 }
 
 // storedRevision returns the highest revision in the configured backup store. Without backup.url, it reads the store

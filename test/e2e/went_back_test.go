@@ -72,6 +72,7 @@ func TestEmptiedKubeadmNode(t *testing.T) {
 	c.awaitHealthy()
 
 	t.Log("step: the restored cluster is emptied, and gets the first id again")
+	m.run("rm -r /root/restore")
 	pods := c.fillLogged("/registry/pods/")
 	whileStopped("rm -r member")
 	c.awaitAlarm()
@@ -79,6 +80,7 @@ func TestEmptiedKubeadmNode(t *testing.T) {
 	c.restorePrepared()
 	c.mustHave("/registry/pods/", pods)
 	c.awaitHealthy()
+	m.await("test $(ls /var/lib/backups/etcd/successors | wc -l) = 2") // the three clusters form one chain
 }
 
 // TestOlderCopiesOnMachines gives all members an older copy of their directories.

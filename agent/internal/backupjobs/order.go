@@ -37,7 +37,7 @@ func (b *Backups) RecordOwnCluster(ctx context.Context, id model.ClusterID) erro
 	if model.ClusterID(b.recorded.Load()) == id || !v.Group.Ever() || g.ClusterTag != "" && g.ClusterTag != id.String() {
 		return nil
 	}
-	lost, err := b.predecessors(&v, id)
+	lost, err := b.predecessors(ctx, &v, id)
 	if err == nil && len(lost) > 0 {
 		lost, err = b.Store.WithoutSuccessor(ctx, lost)
 	}
@@ -53,9 +53,14 @@ func (b *Backups) RecordOwnCluster(ctx context.Context, id model.ClusterID) erro
 }
 
 // predecessors returns the clusters that a recovery or a restore has replaced with a cluster, or with one before it.
-func (b *Backups) predecessors(v *model.View, id model.ClusterID) (lost []model.ClusterID, err error) {
+func (b *Backups) predecessors(ctx context.Context, v *model.View, id model.ClusterID) (lost []model.ClusterID, err error) {
 	if b.Replaced != nil {
 		lost, err = b.Replaced(id)
+	}
+	if err == nil {
+		var later []model.ClusterID
+		later, err = b.Store.LostSuccessors(ctx, lost)
+		lost = append(lost, later...)
 	}
 	if list := v.Members.Value; list.Cluster == id {
 		lost = append(lost, list.Replaced...)

@@ -128,7 +128,7 @@ func (s *Succession) record(ctx context.Context, news succession.Notes) (stored 
 // which another attempt can succeed.
 func (s *Succession) saveEnd(ctx context.Context, a archive, stored succession.Notes) (succession.Notes, error) {
 	unusable := func(why error) {
-		s.Log.Warn("cannot save the last entries of a replaced cluster", "cluster", a.Cluster, "archive", a.dirs.Data, "error", why)
+		s.Log.Warn("cannot save the last entries of a replaced cluster", "replaced", a.Cluster, "archive", a.dirs.Data, "error", why)
 	}
 	last, err := a.open(ctx)
 	if err != nil {
