@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -26,6 +27,17 @@ type answer struct {
 	// changes has the rows, except for those of the kind existed.
 	changes, existed []version
 	gaps             []gap
+}
+
+// histories asks several nodes at once, because each command waits for the next upload.
+func (l *lab) histories(hosts []host, pattern string) ([]answer, error) {
+	answers, errs := make([]answer, len(hosts)), make([]error, len(hosts))
+	var all sync.WaitGroup
+	for i, h := range hosts {
+		all.Go(func() { answers[i], errs[i] = l.history(h, pattern) })
+	}
+	all.Wait()
+	return answers, errors.Join(errs...)
 }
 
 // history asks a node for the history of some keys.

@@ -39,18 +39,22 @@ const logBegins = time.Minute
 // awaitLogs waits until the store of each host shows a new write, and excuses the period up to that write.
 func (l *lab) awaitLogs(from time.Time, hosts ...host) {
 	healthy := time.Now()
-	for _, h := range l.onePerStore(hosts) {
-		for {
-			probe := l.write(l.clients.newValue(probeKey))[0]
-			a, err := l.history(h, probeKey)
-			if slices.Contains(a.changes, probe.version) {
-				l.excuse(h, from, probe.ended)
-				break
-			}
-			if probe.began.Sub(healthy) > logBegins {
+	for hosts = l.onePerStore(hosts); ; sleep.For(l.t.Context(), time.Second) {
+		probe := l.write(l.clients.newValue(probeKey))[0]
+		answers, err := l.histories(hosts, probeKey)
+		hosts = nil
+		for _, a := range answers {
+			switch {
+			case slices.Contains(a.changes, probe.version):
+				l.excuse(a.host, from, probe.ended)
+			case probe.began.Sub(healthy) > logBegins:
 				l.must(result.During(healthy, time.Now(), cmp.Or(err, fmt.Errorf("the members are healthy, but a node shows no new write: %s", a))))
+			default:
+				hosts = append(hosts, a.host)
 			}
-			sleep.For(l.t.Context(), 2*time.Second)
+		}
+		if hosts == nil {
+			return
 		}
 	}
 }
@@ -76,12 +80,11 @@ func (l *lab) historyAt(c model.ClusterID, t time.Time) history {
 func (l *lab) historyOf(w write) history { return l.historyAt(w.cluster, w.ended) }
 
 // judgeAll compares the answer of each node with the record.
-func (l *lab) judgeAll() (all []answer) {
-	began := time.Now()
-	for _, h := range l.fleet.Hosts() {
-		due := l.clients.acknowledged()
-		a, err := l.history(h, prefix+"*")
-		l.must(err)
+func (l *lab) judgeAll() []answer {
+	began, due := time.Now(), l.clients.acknowledged()
+	all, err := l.histories(l.fleet.Hosts(), prefix+"*")
+	l.must(err)
+	for _, a := range all {
 		missing := a.lacks(due)
 		// On an overloaded machine, an upload can take longer than the command waits.
 		needless := result.During(l.stored, time.Now(), l.checkExcused(a, due, missing))
@@ -91,7 +94,6 @@ func (l *lab) judgeAll() (all []answer) {
 		l.counts.add("~ answers judged", 1)
 		l.counts.add("~ writes shown", len(due)-len(missing))
 		l.counts.add("~ writes in named gaps", len(missing))
-		all = append(all, a)
 	}
 	l.stored = began
 	return all

@@ -12,13 +12,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/test/kit/checkout"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
-	"github.com/quorumd/quorumd/test/kit/freecpu"
 	"github.com/quorumd/quorumd/test/kit/frugal"
 	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/kit/seeds"
@@ -54,15 +54,14 @@ type lab struct {
 	// breaks are the times at which the data went back under the same id.
 	breaks []time.Time
 	// stored is the last time before which each node has accounted for all writes.
-	stored     time.Time
+	stored time.Time
+
+	mu         sync.Mutex
 	transcript strings.Builder
 }
 
 func newLab(t *testing.T, s setup, bin processhosts.Binaries, s3 string, counts *tally) *lab {
 	l := &lab{setup: s, t: t, counts: counts}
-	done, err := freecpu.Await(t.Context())
-	l.must(err)
-	t.Cleanup(done)
 	logs, err := os.MkdirTemp("", "histories-")
 	l.must(err)
 	env := []string{"AWS_ENDPOINT_URL_S3=" + s3, "QUORUMD_BACKUP_LOG_EVERY=2s"}
@@ -139,6 +138,8 @@ func (l *lab) close() {
 func clock(t time.Time) string { return t.UTC().Format("15:04:05.000") }
 
 func (l *lab) note(format string, args ...any) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	fmt.Fprintln(&l.transcript, clock(time.Now()), fmt.Sprintf(format, args...))
 }
 
@@ -203,13 +204,17 @@ type printed struct {
 	host                host
 	line, out, messages string
 	code                int
+	// err is why the command has no exit code.
+	err error
 }
 
 func (p printed) String() string {
 	return fmt.Sprintf("%s $ %s (exit code %d)\n%s", p.host.ID, p.line, p.code, p.messages)
 }
 
-func (p printed) failure() error { return unless(p.code == 0, "a command has failed: %s", p) }
+func (p printed) failure() error {
+	return cmp.Or(p.err, unless(p.code == 0, "a command has failed: %s", p))
+}
 
 // run types a line that begins with the word quorumd. The command has only the variables of its host.
 func (l *lab) run(h host, line string) printed {
@@ -219,12 +224,12 @@ func (l *lab) run(h host, line string) printed {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", `exec "$0" `+strings.TrimPrefix(line, "quorumd "), h.Quorumd)
 	cmd.Env = append(h.AgentEnv(), "DBUS_SYSTEM_BUS_ADDRESS="+h.Machine().Address())
 	cmd.Dir, cmd.WaitDelay, cmd.Stdout, cmd.Stderr = h.Dir, time.Second, &out, &messages
-	if err := cmd.Run(); !errors.As(err, new(*exec.ExitError)) {
-		l.must(err)
+	err := cmd.Run()
+	if errors.As(err, new(*exec.ExitError)) {
+		err = context.Cause(ctx)
 	}
-	p := printed{h, line, out.String(), messages.String(), cmd.ProcessState.ExitCode()}
+	p := printed{h, line, out.String(), messages.String(), cmd.ProcessState.ExitCode(), err}
 	l.note("%s", p)
-	l.must(context.Cause(ctx))
 	return p
 }
 

@@ -73,10 +73,15 @@ func TestSeeds(t *testing.T) {
 	}
 	counts := &tally{of: map[string]int{}}
 	t.Cleanup(func() { t.Logf("what has happened:\n%s", counts) })
+	var room places
 	for seed := range *seedCount {
 		s := setups[seed%len(setups)]
 		t.Run(fmt.Sprintf("%03d-%s-%s", seed, s.platform, s.store), func(t *testing.T) {
 			t.Parallel()
+			t.Cleanup(room.leave)
+			if err := room.enter(t.Context()); err != nil {
+				t.Fatal(err)
+			}
 			l := newLab(t, s, bin, s3.URL, counts)
 			for i, e := range s.plan(seeds.Rand(t.Name())) {
 				// Each step has its own generator, so that no result changes a later choice.
