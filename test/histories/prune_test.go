@@ -58,9 +58,10 @@ func (l *lab) prune(r *rand.Rand) {
 	}
 }
 
-// excuseUpTo excuses the writes of a history that a snapshot contains.
+// excuseUpTo excuses the writes of a history that a snapshot can contain. Its listed revision is only a lower bound,
+// because the agent reads it just before the snapshot.
 func (l *lab) excuseUpTo(h host, of history, s snapshot) {
-	in := slices.DeleteFunc(l.clients.acknowledged(), func(w write) bool { return l.historyOf(w) != of || w.revision > s.Revision })
+	in := slices.DeleteFunc(l.clients.acknowledged(), func(w write) bool { return l.historyOf(w) != of || w.began.After(s.Time.Add(vagueness)) })
 	if len(in) > 0 {
 		l.excuse(h, in[0].began, in[len(in)-1].ended)
 	}

@@ -99,7 +99,8 @@ func checkPlan() plan {
 		phases: [][]part{
 			// Linux shares the processors among sessions. All fleets of faults are one session, but each
 			// service on a host of e2e has its own. So busy hosts would starve these fleets.
-			{{name: "faults"}, {name: "upgrade"}, {name: "restores"}, {name: "histories"}},
+			{{name: "faults"}, {name: "upgrade"}, {name: "restores"}},
+			{{name: "histories"}},   // two of its clusters count as one fleet
 			{{name: "arm64-check"}}, // emulated agents need several times the processor time
 			{{name: "e2e"}, {name: "demo"}, {name: "try-check"}, {name: "emulator-check"}},
 			{{name: "race"}, {name: "etcd-versions"}, histories,
