@@ -122,6 +122,7 @@ func (a answer) names(of history, w write) bool {
 	hasCluster := slices.ContainsFunc(a.changes, func(v version) bool { return v.cluster == w.cluster })
 	return slices.ContainsFunc(a.gaps, func(g gap) bool {
 		isEarlier := !hasCluster && g.first == 0 && g.from.IsZero() && w.cluster != g.cluster
-		return (isEarlier || g.hasRevision(of, w)) && g.overlaps(w.began, w.ended)
+		isInTime := g.overlaps(w.began, w.ended) // a last revision is more exact
+		return isEarlier && isInTime || g.hasRevision(of, w) && (isInTime || g.last != 0)
 	})
 }

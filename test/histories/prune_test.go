@@ -39,14 +39,18 @@ func (l *lab) prune(r *rand.Rand) {
 		l.awaitWrites(1)
 		l.succeed(h, "quorumd backup now")
 	}
+	uploaded := time.Now()
 	before, ends := l.snapshots(h), map[history]snapshot{}
 	for _, s := range before {
 		ends[l.historyAt(s.Cluster, s.Time)] = s
 	}
 	if alsoLog {
-		l.pruneLog(h, before[len(before)-1].Cluster)
+		newest := before[len(before)-1]
+		l.pruneLog(h, newest.Cluster)
+		// The listed revision and time are from just before a snapshot, which can contain some later writes.
+		l.excuseUpTo(h, l.historyAt(newest.Cluster, newest.Time), uploaded)
 		for of, end := range ends {
-			l.excuseUpTo(h, of, end)
+			l.excuseUpTo(h, of, end.Time.Add(vagueness))
 		}
 	}
 	l.succeed(h, "quorumd backup prune --keep 2 --yes")
@@ -58,10 +62,9 @@ func (l *lab) prune(r *rand.Rand) {
 	}
 }
 
-// excuseUpTo excuses the writes of a history that a snapshot can contain. Its listed revision is only a lower bound,
-// because the agent reads it just before the snapshot.
-func (l *lab) excuseUpTo(h host, of history, s snapshot) {
-	in := slices.DeleteFunc(l.clients.acknowledged(), func(w write) bool { return l.historyOf(w) != of || w.began.After(s.Time.Add(vagueness)) })
+// excuseUpTo excuses the writes of a history up to a time.
+func (l *lab) excuseUpTo(h host, of history, end time.Time) {
+	in := slices.DeleteFunc(l.clients.acknowledged(), func(w write) bool { return l.historyOf(w) != of || w.began.After(end) })
 	if len(in) > 0 {
 		l.excuse(h, in[0].began, in[len(in)-1].ended)
 	}
