@@ -276,11 +276,11 @@ RESTORES ?= 10
 restores: etcd
 	$(TEST) $(TAGS),faults -vet=off -count=1 -parallel 64 -timeout 90m -v $(only) ./test/restores -seeds $(RESTORES) $(FLAGS)
 
-# Compares quorumd backup history with the clients' record after random events, with HISTORIES seeds. It needs no root.
+# Compares quorumd backup history with the clients' record after random events, with HISTORY_SEEDS seeds. It needs no root.
 .PHONY: histories
-HISTORIES ?= 12
+HISTORY_SEEDS ?= 12
 histories: etcd
-	$(TEST) $(TAGS),faults -vet=off -count=1 -parallel 64 -timeout 90m -v $(only) ./test/histories -seeds $(HISTORIES) $(FLAGS)
+	$(TEST) $(TAGS),faults -vet=off -count=1 -parallel 64 -timeout 90m -v $(only) ./test/histories -seeds $(HISTORY_SEEDS) $(FLAGS)
 
 # Cuts the power of nodes in QEMU. The first run installs QEMU from Debian, which needs root.
 .PHONY: power

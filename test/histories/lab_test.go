@@ -127,7 +127,7 @@ func (l *lab) close() {
 		l.must(errors.Join(err, l.fleet.Close(), os.RemoveAll(logs)))
 		return
 	}
-	line := fmt.Sprintf("make histories RUN=%s HISTORIES=%d %s='%s'", l.t.Name(), *seedCount, seeds.Variable, os.Getenv(seeds.Variable))
+	line := fmt.Sprintf("make histories RUN=%s HISTORY_SEEDS=%d %s='%s'", l.t.Name(), *seedCount, seeds.Variable, os.Getenv(seeds.Variable))
 	if *quorumd != "" {
 		line += fmt.Sprintf(" FLAGS='-quorumd %s'", *quorumd)
 	}

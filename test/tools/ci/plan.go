@@ -83,7 +83,7 @@ func gatePlan() plan {
 				{name: "e2e", vars: []string{"PACKAGES=./test/e2e", gateHosts, frugalHosts}},
 				{name: "faults", vars: []string{"RUN=^Test(Faults|Judge|Probe|KillsAtEachAction)$$", "FLAGS=-core"}},
 				{name: "restores", vars: []string{"RUN=^Test(Seeds|Interrupted|SecondRestore)$$", "RESTORES=2"}},
-				{name: "histories", vars: []string{"HISTORIES=1"}},
+				{name: "histories", vars: []string{"HISTORY_SEEDS=1"}},
 				{name: "lab", target: "e2e", vars: []string{"PACKAGES=./test/world/systemdlab ./cloud-config"}},
 			},
 		},
@@ -132,7 +132,7 @@ func sweepPlan(from int64, n int) plan {
 			{{name: "lock-histories", vars: []string{seed}}},
 			{{name: "faults", vars: []string{seed, "RUN=TestFaults/matrix/^(random_faults|agents_killed)", "FLAGS=-more 3"}}},
 			{{name: "restores", vars: []string{seed, "RUN=TestSeeds", "RESTORES=50"}}},
-			{{name: "histories", vars: []string{seed, "HISTORIES=50"}}},
+			{{name: "histories", vars: []string{seed, "HISTORY_SEEDS=50"}}},
 			{simulate(from, n, n)},
 		},
 	}

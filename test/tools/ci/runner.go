@@ -45,7 +45,7 @@ func (r *runner) say(format string, args ...any) {
 // selectors are the environment variables that select tests or seeds. No part inherits them,
 // because only the plan may select. MAKEFLAGS contains the variables of the make that has started
 // this program.
-var selectors = []string{"MAKEFLAGS", "RUN", "PACKAGES", "VERSIONS", "FLAGS", "STAGES", "RESTORES", "HISTORIES", seeds.Variable}
+var selectors = []string{"MAKEFLAGS", "RUN", "PACKAGES", "VERSIONS", "FLAGS", "STAGES", "RESTORES", "HISTORY_SEEDS", seeds.Variable}
 
 // env returns the environment of all parts.
 func (r *runner) env() []string {
