@@ -56,8 +56,8 @@ func (l *lab) prune(r *rand.Rand) {
 	l.succeed(h, "quorumd backup prune --keep 2 --yes")
 	after := l.snapshots(h)
 	l.counts.add("~ snapshots pruned", len(before)-len(after))
-	for _, end := range ends {
-		stays := slices.ContainsFunc(after, func(s snapshot) bool { return s.Name == end.Name })
+	for of, end := range ends { // a new log can begin with two snapshots of one revision
+		stays := slices.ContainsFunc(after, func(s snapshot) bool { return l.historyAt(s.Cluster, s.Time) == of && s.Revision >= end.Revision })
 		l.must(unless(stays, "pruning has removed %s of %s, the last snapshot of its history", end.Name, clock(end.Time)))
 	}
 }
