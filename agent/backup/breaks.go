@@ -71,50 +71,6 @@ func (s *Store) Breaks(ctx context.Context, cluster model.ClusterID) ([]model.Br
 	return all.forModel(), err
 }
 
-// BreaksOfRunning is like [Store.Breaks], for a cluster that runs now. An emptied etcd of kubeadm gets its first id
-// again, even if a restore has replaced that cluster since. The lost data is then that of the last successor, and the
-// restore has settled the earlier breaks.
-func (s *Store) BreaksOfRunning(ctx context.Context, cluster model.ClusterID) ([]model.Break, error) {
-	all, err := s.Breaks(ctx, cluster)
-	if err != nil || model.OldestUnsettled(all).Cluster == 0 {
-		return all, err
-	}
-	h, err := s.History(ctx)
-	if err != nil {
-		return nil, err
-	}
-	lost := h.ChooseBackup(cluster).Backup
-	if !h.Follows(lost.Cluster(), cluster) {
-		return all, nil
-	}
-	for i := range all {
-		if b := &all[i]; b.Seen.Before(lost.Taken) {
-			b.Settled = true
-		} else {
-			b.Backup, b.Log = lost.Name, lost.Log
-			b.Before = model.LogPoint{Revision: h[lost.Cluster()].Revision, Time: model.LastOf(b.Before.Time, lost.Until())}
-		}
-	}
-	return all, nil
-}
-
-// LostSuccessors returns the successors whose data was lost when etcd started with one of these ids again.
-func (s *Store) LostSuccessors(ctx context.Context, ids []model.ClusterID) (lost []model.ClusterID, _ error) {
-	for _, id := range ids {
-		if id == 0 {
-			continue
-		}
-		all, err := s.BreaksOfRunning(ctx, id)
-		if err != nil {
-			return nil, err
-		}
-		if last := (model.StoredSnapshot{Name: model.OldestUnsettled(all).Backup}).Cluster(); last != 0 && last != id {
-			lost = append(lost, last)
-		}
-	}
-	return lost, nil
-}
-
 // recordedBreaksOf lists only the short directory with the records.
 func (s *Store) recordedBreaksOf(ctx context.Context, cluster model.ClusterID) (breaks, error) {
 	found, err := s.files.list(ctx, finalDir+cluster.String()+"/")

@@ -200,3 +200,29 @@ func TestUnreadableBreak(t *testing.T) {
 		}
 	}
 }
+
+// TestFirstIDReturns empties a restored cluster twice. The operator accepts the first loss.
+func TestFirstIDReturns(t *testing.T) {
+	ctx := t.Context()
+	s, _ := emptyStore(t)
+	want := func(when string, newest Snapshot, advised string) {
+		t.Helper()
+		all, err := s.BreaksOfRunning(ctx, 1)
+		must(t, err)
+		lost, err := s.LostSuccessors(ctx, []model.ClusterID{1})
+		must(t, err)
+		if got := historyOf(t, s).ChooseBackup(1).Backup.Name; got != newest.Name || model.OldestUnsettled(all).Backup != advised || !slices.Equal(lost, []model.ClusterID{2}) {
+			t.Errorf("%s: got the backup %s, the breaks %+v and the lost clusters %v; want %s, the advice %q and cluster 2", when, got, all, lost, newest.Name, advised)
+		}
+	}
+	addTimed(t, s, 9, hourOfLog(1), checked)
+	must(t, s.Link(ctx, 1, model.Successor{Cluster: 2, Instance: "i-a", Group: "arn"}))
+	restored := addTimed(t, s, 100, hourOfLog(2), func(b *Snapshot) { b.Cluster = 2 })
+	recordBreak(t, s, hourOfLog(3))
+	later := addTimed(t, s, 5, hourOfLog(4), checked)
+	want("after the return", restored, restored.Name)
+	must(t, s.SettleBreaks(ctx, 1, hourOfLog(3)))
+	want("after it is accepted", later, "")
+	recordBreak(t, s, hourOfLog(5))
+	want("after the next loss", later, later.Name)
+}

@@ -181,7 +181,8 @@ func (s *Store) allFiles(ctx context.Context) (map[model.ClusterID][]file, error
 	return byCluster(files), nil
 }
 
-func (s *Store) historyOf(ctx context.Context, all map[model.ClusterID][]file) (model.History, error) {
+// linkedHistory reads the clusters with these files, and the successors as they are stored.
+func (s *Store) linkedHistory(ctx context.Context, all map[model.ClusterID][]file) (model.History, error) {
 	withLog, err := s.LogClusters(ctx)
 	if err != nil {
 		return nil, err
@@ -225,7 +226,8 @@ func (s *Store) cachedCluster(ctx context.Context, id model.ClusterID, files []f
 		}
 		cluster.Backup.Log, cluster.Revision = r.Mark, model.HigherRevision(cluster.Revision, r.Mark.Revision)
 	}
-	if cluster.Damaged == "" && cluster.Successor.Cluster != 0 {
+	mayRunAgain := slices.ContainsFunc(files, func(f file) bool { return strings.HasSuffix(f.name, settledSuffix) })
+	if cluster.Damaged == "" && cluster.Successor.Cluster != 0 && !mayRunAgain {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.clusters[id] = cachedCluster{files, cluster}

@@ -38,7 +38,7 @@ func (u *ui) sayBreaks(ctx context.Context, store *backup.Store, list []backup.S
 
 // checkSettled returns an error if the newest backups of a cluster possibly have the wrong data, however whole they are.
 func checkSettled(ctx context.Context, store *backup.Store, cluster model.ClusterID) error {
-	all, err := store.Breaks(ctx, cluster)
+	all, err := store.BreaksOfRunning(ctx, cluster)
 	if b := model.OldestUnsettled(all); b.Cluster != 0 {
 		return fmt.Errorf("the data %s; to see how to restore it or accept the loss, run on a member: quorumd status", describeBreak(b))
 	}
