@@ -59,8 +59,8 @@ func judgeSnapshot(ctx context.Context, s *Data, on Target, o Options) (v Verdic
 	data.Members = append(data.Members, s.Contents.Removed...)
 	node := on.read()
 	node.Supported, node.Store = version.Version, readStore(ctx, on.Config, s, o)
-	if s.Store != nil && isLostSuccessor(ctx, s, node.Clusters) {
-		node.Clusters = append(node.Clusters, s.Cluster)
+	if s.Store != nil {
+		node = withBreaks(ctx, s, node)
 	}
 	if ctx.Err() != nil {
 		return v, nil, context.Cause(ctx)
@@ -70,12 +70,19 @@ func judgeSnapshot(ctx context.Context, s *Data, on Target, o Options) (v Verdic
 	return v, data.LeasedKeys, v.Err()
 }
 
-// isLostSuccessor reports whether the data is what a node had before its emptied etcd got an earlier id again.
-func isLostSuccessor(ctx context.Context, s *Data, own []model.ClusterID) bool {
+// withBreaks adds what the store of the data knows about the breaks of the node's clusters. It ignores errors, because
+// the judge is stricter without these facts.
+func withBreaks(ctx context.Context, s *Data, node judge.Node) judge.Node {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	lost, _ := s.Store.LostSuccessors(ctx, own) // after an error, the data counts as that of another cluster
-	return slices.Contains(lost, s.Cluster)
+	own := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(node.Clusters))), func(id model.ClusterID) bool { return id == 0 })
+	node.Own.WentBack = slices.ContainsFunc(own, func(id model.ClusterID) bool {
+		all, _ := s.Store.BreaksOfRunning(ctx, id)
+		return s.Backup.Time.Before(model.OldestUnsettled(all).Seen)
+	})
+	lost, _ := s.Store.LostSuccessors(ctx, own)
+	node.Clusters = append(own, lost...)
+	return node
 }
 
 // storedRevision returns the highest revision in the configured backup store. Without backup.url, it reads the store

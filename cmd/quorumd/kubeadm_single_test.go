@@ -113,6 +113,9 @@ func TestKubeletStartsTooEarly(t *testing.T) {
 	if code != exitOK || !n.hasPrepared(dir, "export.db") { // the last value of awaitBackups
 		t.Errorf("with the advised time, the command exits with %d, or the data lacks the last writes:\n%s", code, out)
 	}
+	if strings.Contains(out, "to keep these writes") {
+		t.Errorf("the command advises the emptied directory:\n%s", out)
+	}
 }
 
 // TestPrepareOffersOwnData has a write that no backup has, as after the loss of the node that has uploaded the log.

@@ -55,6 +55,8 @@ type Own struct {
 	Unread error
 	// Runs reports whether etcd uses the data.
 	Runs bool
+	// WentBack reports whether a break lies between the chosen data and this one, and no operator has accepted it.
+	WentBack bool
 	// Keep says how to restore this data instead.
 	Keep string
 }
@@ -121,6 +123,9 @@ func Judge(d Data, n Node, f Flags) Verdict {
 	if n.Store.Unread != nil {
 		v.warn("the backup store cannot be read, so check this machine's clock, from which the new revision comes: %v", n.Store.Unread)
 	}
+	if n.Own.WentBack {
+		v.note("The chosen data is from before the data went back, so it lacks what clients have written since then.")
+	}
 	if v.NewerOwnData != "" {
 		v.warn("%s", v.NewerOwnData)
 	}
@@ -171,6 +176,8 @@ func join[ID fmt.Stringer](ids []ID, separator string) string {
 func newerOwnData(d Data, own Own) string {
 	keep := "; to keep these writes, " + own.Keep
 	switch {
+	case own.WentBack:
+		return ""
 	case own.Revision > d.Revision:
 		return fmt.Sprintf("this node's own data is newer than the snapshot (revision %d)%s", own.Revision, keep)
 	case own.Runs:
