@@ -88,7 +88,9 @@ type historyPrinter struct {
 	asJSON bool
 	shared []string // see gatewayNames
 	rows   int
-	last   restore.LastChange
+	// heading names the history of the last row. It is empty unless the data of a cluster went back.
+	heading string
+	last    restore.LastChange
 }
 
 // historyRow is a row of quorumd backup history as JSON.
@@ -108,6 +110,7 @@ func (h *historyPrinter) print(v restore.KeyVersion) error {
 	if h.rows == 1 {
 		fmt.Fprintf(h.out, columns, "TIME", "REVISION", "CHANGE", "SIZE", "USER", "KEY")
 	}
+	h.printHeading(v)
 	when, size, user := "-", "-", userColumn(clean(v.User), row.MaybeGateway)
 	if !v.Time.IsZero() {
 		when = v.Time.UTC().Format(time.RFC3339)
@@ -126,6 +129,21 @@ func (h *historyPrinter) print(v restore.KeyVersion) error {
 		fmt.Fprintf(h.out, "  %q\n", v.Value)
 	}
 	return h.out.Flush()
+}
+
+// printHeading separates the histories of a cluster, because they can have the same revisions.
+func (h *historyPrinter) printHeading(v restore.KeyVersion) {
+	if v.History == 0 && h.heading == "" {
+		return
+	}
+	heading := "# --cluster " + v.Cluster.String()
+	if v.History != 0 {
+		heading += fmt.Sprint(" --history ", v.History)
+	}
+	if heading != h.heading {
+		h.heading = heading
+		fmt.Fprintln(h.out, heading)
+	}
 }
 
 func (h *historyPrinter) printJSON(row historyRow) error {
@@ -164,6 +182,9 @@ func (u *ui) sayLastChange(h *historyPrinter, began time.Time, unread restore.Un
 			"A pattern must match the whole key, such as '/app/*', and never matches the keys below /quorumd/.", began.UTC().Format(time.RFC3339))
 	case h.asJSON || words == nil:
 	case h.last.Overwrites():
+		if h.heading != "" {
+			u.say("\nThe data went back, so a revision can occur twice. For an earlier row, use the flags in the line above it that begins with #.")
+		}
 		u.say("\nTo undo the last change, run the next command. For an earlier value, replace --changed with --overwrite --revision, and give it the revision and the key of that row.\n  %s", p.undelete(h.last.Cluster, h.last.History, words...))
 	default:
 		u.say("\nTo undo the last change, run:\n  %s", p.undelete(h.last.Cluster, h.last.History, words...))
