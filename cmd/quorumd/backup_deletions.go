@@ -88,7 +88,7 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
 		case len(unread) == 0 && (len(late) == 0 || int64(late[0].Keys) < least):
 			a.ui.say("In the last %s, no group of deletions has removed %s or more. To see more, use --since or --min-keys.", since, countKeys(int(least)))
 		}
-		a.ui.sayLateDeletions(late, logPlace{a.configPath, from, seen.Cluster})
+		a.ui.sayLateDeletions(late, shared, logPlace{a.configPath, from, seen.Cluster})
 		if n := hiddenNear(found, all, least); n > 0 {
 			a.ui.say("\nAt about the same time, smaller groups have removed %s. They can be part of the same mistake. To list them, add --min-keys 1.", countKeys(int(n)))
 		}
@@ -104,7 +104,8 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
 func hiddenNear(listed []deletionRow, all []restore.Mistake, least int64) (keys int64) {
 	for _, m := range all {
 		near := func(d deletionRow) bool { return d.Cluster == m.Cluster && d.History == m.History && d.Near(m.Mistake) }
-		if m.Keys < least && m.Lease == "" && slices.ContainsFunc(listed, near) {
+		isSummedUp := len(restore.Ungrouped([]restore.Mistake{m})) > 0
+		if m.Keys < least && m.Lease == "" && !isSummedUp && slices.ContainsFunc(listed, near) {
 			keys += m.Keys
 		}
 	}

@@ -16,7 +16,7 @@ func lateDeletions(all []restore.Mistake, least int64) []restore.LateDeletions {
 }
 
 // sayLateDeletions says how to choose among them. Its commands change nothing, because some of the deletions can be intended.
-func (u *ui) sayLateDeletions(late []restore.LateDeletions, p logPlace) {
+func (u *ui) sayLateDeletions(late []restore.LateDeletions, gatewayNames []string, p logPlace) {
 	if len(late) == 0 {
 		return
 	}
@@ -28,7 +28,7 @@ func (u *ui) sayLateDeletions(late []restore.LateDeletions, p logPlace) {
 		}
 		what := countKeys(s.Keys)
 		if s.User != "" {
-			what += " by " + clean(s.User)
+			what += " by " + userColumn(clean(s.User), slices.Contains(gatewayNames, s.User))
 		}
 		u.say("%s, between %s and %s. To see the keys, run:\n  %s --dry-run", what,
 			s.NotBefore.UTC().Format(time.RFC3339), s.NotAfter.UTC().Format(time.RFC3339), p.undelete(s.Cluster, s.History, words...))
