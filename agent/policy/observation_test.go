@@ -2,6 +2,7 @@ package policy
 
 import (
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,7 +14,7 @@ func TestObserved(t *testing.T) {
 	v := model.View{Health: map[model.MemberID]model.Fact[model.Health]{1: {At: t0}}, Peers: map[model.InstanceID]model.Fact[model.Peer]{"i-1": {At: t0}}, RebootSignals: map[model.RebootSource]model.Fact[model.RebootSignal]{"s": {At: t0}}}
 	facts := func(check func(name string, at reflect.Value)) {
 		for f, value := range reflect.ValueOf(&v).Elem().Fields() {
-			if at := value; at.Kind() == reflect.Struct && at.FieldByName("Err").IsValid() && f.Name != "LocalHealth" {
+			if at := value; at.Kind() == reflect.Struct && strings.HasPrefix(f.Type.Name(), "Fact[") && f.Name != "LocalHealth" {
 				check(f.Name, at.FieldByName("At"))
 			}
 		}

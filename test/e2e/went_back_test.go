@@ -48,7 +48,7 @@ func TestEmptiedKubeadmNode(t *testing.T) {
 	for c.do(clientv3.OpGet("/any")).Get().Header.RaftTerm < old.RaftTerm {
 		whileStopped("true")
 	}
-	c.fill("/registry/leases/", 4*int(old.Revision)) // the old log also has entries without a revision
+	c.fill("/registry/leases/", 4*int(old.Revision))                      // the old log also has entries without a revision
 	m.run("rm -f /var/lib/quorumd/crashes.json; systemctl start quorumd") // the stops would count as crashes for five minutes
 	c.awaitAlarm()
 	m.run("quorumd backup now")
