@@ -72,7 +72,7 @@ func TestEmptiedKubeadmNode(t *testing.T) {
 	c.awaitHealthy()
 
 	t.Log("step: the restored cluster is emptied, and gets the first id again")
-	m.run("rm -r /root/restore")
+	m.run("rm -r /root/restore " + ownDataDir + ".archive") // the remains of the first restore
 	pods := c.fillLogged("/registry/pods/")
 	whileStopped("rm -r member")
 	c.awaitAlarm()
