@@ -12,6 +12,8 @@ type MemberList struct {
 	Cluster ClusterID
 	// The field Via is the member that returned this list.
 	Via MemberID
+	// EventsRevision is etcd's revision when the stored events last changed. No rule uses it.
+	EventsRevision int64
 	// Members are sorted by id.
 	Members []Member
 	// Joins maps each peer URL to the instance that uses it. A node writes its entry to etcd before it

@@ -13,6 +13,10 @@ type RebootRequest struct {
 	Since time.Time
 }
 
+// RebootByOperator begins [Holder.Why] and [Reboot.Why] if an operator has requested the reboot. A colon and the
+// reason follow. Any other reboot has its [RebootSource] in that place.
+const RebootByOperator = "an operator"
+
 // RebootUndo shows that the scripts of pre-reboot.d have possibly begun. The node must run those of
 // post-reboot.d or abort-reboot.d before it releases the lock. It saves a RebootUndo only if
 // abort-reboot.d has scripts.

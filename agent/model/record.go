@@ -82,6 +82,9 @@ type SoloRestarts struct {
 	Last time.Time
 }
 
+// SpotTarget is the prefix of [TerminationNotice.Target] if the notice is a Spot interruption.
+const SpotTarget = "Spot:"
+
 // TerminationNotice is the saved termination notice. It prevents the node from joining until AWS
 // reports InService again.
 type TerminationNotice struct {

@@ -332,6 +332,9 @@ type Peer struct {
 	Breaks []Break
 	// CAAnswer is zero if that agent has none, or is of an earlier release. No rule uses it.
 	CAAnswer CAAnswer
+	// ServesSince is since when that agent has seen the cluster serve, by that node's clock. It is zero during an
+	// outage, and for an earlier release. No rule uses it.
+	ServesSince time.Time
 }
 
 // CAAnswer is the version of the CA's parameter, as an agent has last read it from AWS.

@@ -45,6 +45,8 @@ type Status struct {
 
 	// Cluster is the state of the cluster as this agent observes it.
 	Cluster Cluster `json:"cluster"`
+	// ServesSince is since when this agent has seen the cluster serve without an outage.
+	ServesSince time.Time `json:"serves_since,omitzero"`
 	// Fault is missing if this node needs no operator.
 	Fault *Fault `json:"fault,omitempty"`
 

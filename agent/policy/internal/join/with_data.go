@@ -159,7 +159,7 @@ func removeReplaced(p *know.Pass) model.Verdict {
 		return replacedVolume(p, say.Detailf("the node joins again as a new member when its old member can be removed without losing the quorum; %s", p.QuorumDetail()))
 	}
 	ver := replacedVolume(p, say.Detail("removing the member, then the node joins again"))
-	ver.Action = p.Remove(m, p.View.Self.Instance, "volume replaced")
+	ver.Action = p.Remove(m, p.View.Self.Instance, model.RemovedVolumeReplaced)
 	return ver
 }
 

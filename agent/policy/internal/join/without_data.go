@@ -112,7 +112,7 @@ func listedWithoutData(p *know.Pass, m model.Member) model.Verdict {
 		return model.Verdict{Reason: model.WouldLoseQuorum}.Sayingf("{this node}'s member %s lost its data; %s", m.ID, p.QuorumDetail())
 	}
 	return model.Verdict{Reason: model.DataLost, Detail: m.ID.String(),
-		Action: p.Remove(m, p.View.Self.Instance, "data directory lost")}
+		Action: p.Remove(m, p.View.Self.Instance, model.RemovedDataLost)}
 }
 
 // linkLearner saves to which node a learner belongs, if it will start with the name in etcd's unit.

@@ -36,7 +36,7 @@ func (p *Pass) HookCompleted(h model.Hook, after time.Time) bool {
 const LifecycleStale = 30 * time.Second
 
 // SpotTarget is the prefix of [model.TerminationNotice.Target] if the notice is a Spot interruption.
-const SpotTarget = "Spot:"
+const SpotTarget = model.SpotTarget
 
 // IsTerminating reports whether this instance is terminating. It also returns the cause, for
 // example "Terminated" or "Spot:terminate".

@@ -149,7 +149,7 @@ func removeMember(p *know.Pass, m model.Member) model.Verdict {
 		if ver, moves := disrupt.MoveLeaderFirst(p, m.ID); moves && !p.IsFailing(m) {
 			return ver
 		}
-		action := p.Remove(m, p.List.Instance(m), "removed by an operator")
+		action := p.Remove(m, p.List.Instance(m), model.RemovedByOperator)
 		action.Node = nodeOf(p, m)
 		return model.Verdict{Reason: model.RemovingNode, Detail: fmt.Sprintf("%s (%s)", m.ID, nodeOf(p, m)), Action: action}
 	}

@@ -99,7 +99,7 @@ func (l *leaver) removeSelf() model.Verdict {
 }
 
 func (l *leaver) remove() model.Action {
-	return l.Pass.Remove(l.member, l.View.Self.Instance, "leaving")
+	return l.Pass.Remove(l.member, l.View.Self.Instance, model.RemovedLeaving)
 }
 
 // withoutLock returns the next step of a leaving node that does not wait for the lock. Either etcd

@@ -59,7 +59,7 @@ func removeDeadMembers(p *know.Pass) (model.Verdict, bool) {
 			}
 			continue
 		}
-		remove := p.Remove(m, id, "instance terminated")
+		remove := p.Remove(m, id, model.RemovedTerminated)
 		switch {
 		case p.IsHealthy(m, p.Config.StaleAfter):
 			waiting, found = model.Verdict{Reason: model.TerminatedMemberResponds, Detail: fmt.Sprintf("%s (%s)", m.ID, id)}, true
@@ -139,7 +139,7 @@ func removeAbandoned(p *know.Pass) (model.Verdict, bool) {
 		case blocked:
 			ver = why
 		default:
-			ver.Action = p.Remove(m, id, "leaving without its agent")
+			ver.Action = p.Remove(m, id, model.RemovedWithoutAgent)
 		}
 		return ver, true
 	}
@@ -228,7 +228,7 @@ func removeReplaced(p *know.Pass) (model.Verdict, bool) {
 		if _, blocked := disrupt.BlockedByHolder(p, m, ""); !blocked {
 			id := p.List.Instance(m)
 			return model.Verdict{Reason: model.RemovingDeadMember, Detail: fmt.Sprintf("%s (%s) does not serve, and %s", m.ID, id, whyReplaced(p, id)),
-				Action: p.Remove(m, id, "replaced by its group")}, true
+				Action: p.Remove(m, id, model.RemovedReplaced)}, true
 		}
 	}
 	return model.Verdict{}, false

@@ -51,7 +51,7 @@ func promoteOrRemove(p *know.Pass, m model.Member) model.Verdict {
 		if p.AgentUnresponsive(id) {
 			// The learner's own agent should remove it, but does not respond. Until the learner is removed,
 			// no other node can join.
-			ver.Action = p.Remove(m, id, "learner of a terminating instance")
+			ver.Action = p.Remove(m, id, model.RemovedLearnerLeaving)
 			return ver
 		}
 	case p.Now.Before(p.LateUntil(m.ID)):
@@ -62,7 +62,7 @@ func promoteOrRemove(p *know.Pass, m model.Member) model.Verdict {
 	}
 	if !p.Now.Before(stuck) {
 		return model.Verdict{Reason: model.LearnerStuck, Detail: name,
-			Action: p.Remove(m, id, "no raft progress")}
+			Action: p.Remove(m, id, model.RemovedLearnerStuck)}
 	}
 	ver.Recheck = stuck
 	return ver

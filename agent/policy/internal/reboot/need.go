@@ -70,7 +70,7 @@ func rebootCauses(p *know.Pass) (rebootCause, model.Verdict) {
 		}
 	}
 	if o := rec.Reboot; o != nil && o.Boot == p.View.Self.Boot {
-		w.requested, w.why = true, strings.TrimSuffix("an operator: "+o.Why, ": ")
+		w.requested, w.why = true, strings.TrimSuffix(model.RebootByOperator+": "+o.Why, ": ")
 		w.underOperatorLock = requestedUnderLock(p)
 	}
 	return w, none

@@ -231,7 +231,7 @@ func removeOwn(p *know.Pass, me model.Member) model.Verdict {
 	if ver, moves := disrupt.MoveLeaderFirst(p, me.ID); moves {
 		return ver
 	}
-	return model.Verdict{Reason: model.Rejoining, Detail: "removing member " + me.ID.String(), Action: p.Remove(me, p.View.Self.Instance, "rejoining")}
+	return model.Verdict{Reason: model.Rejoining, Detail: "removing member " + me.ID.String(), Action: p.Remove(me, p.View.Self.Instance, model.RemovedToRejoin)}
 }
 
 // lastLook returns a verdict until this agent has compared the data itself. A finding can be old, and an
