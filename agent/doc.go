@@ -117,6 +117,7 @@
 //	cmd/quorumd/internal/controlplane  quorumd kubeadm
 //	cmd/quorumd/internal/deployment  quorumd init
 //	cmd/quorumd/internal/kubeadm     quorumd setup-kubeadm
+//	cmd/quorumd/internal/scrape      the jobs for Prometheus
 //	cmd/quorumd/internal/top         quorumd top
 //	cmd/quorumd/internal/uninstall   quorumd uninstall
 //	cloud-config                     user data, templates and the IAM policy

@@ -77,8 +77,7 @@ type MachineInput struct {
 // checkMachines returns all mistakes in the flags of a deployment on machines.
 func (d Deployment) checkMachines() error {
 	o := d.options(nil)
-	_, err := d.Machines.entries()
-	errs := []error{d.checkName(), err, o.checkEtcd(Ignition, config.Default()), d.checkEtcdSupported()}
+	errs := []error{d.checkName(), d.Machines.CheckNodes(), o.checkEtcd(Ignition, config.Default()), d.checkEtcdSupported()}
 	if m := d.Machines; m.EtcdURL != "" {
 		errs = append(errs, Download{URL: m.EtcdURL, SHA256: m.EtcdSHA256}.check("etcd", CloudInit))
 	} else if m.EtcdSHA256 != "" {

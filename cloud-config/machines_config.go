@@ -47,6 +47,12 @@ func (m Machines) entries() ([]string, error) {
 	return c.Platform.Nodes, err
 }
 
+// CheckNodes returns an error if the list is invalid.
+func (m Machines) CheckNodes() error {
+	_, err := m.entries()
+	return err
+}
+
 // withoutName matches an entry that has only a host, and possibly options.
 const withoutName = pattern(`^\s*([^=\s]+)(\s+(?:client|local)\s*=.*|\s*)$`)
 

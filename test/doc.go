@@ -51,6 +51,7 @@
 //	test/kit/freecpu            delays the start of a fleet until the processors are free
 //	test/kit/frugal             saves processor time in the programs that a test starts
 //	test/kit/checkout           finds the checkout, and builds its programs
+//	test/kit/promtool           finds promtool
 //	test/kit/reference          keeps the generated parts of the manual equal to the code
 //	test/kit/awswords           finds words about AWS, which the platform static must not show
 //	test/kit/ownmounts          runs a test in a mount namespace of its own

@@ -1,4 +1,3 @@
-// Package monitoring tests the alerting rules for Prometheus, and the queries of the dashboard.
 package monitoring
 
 import (

@@ -20,7 +20,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		return a.refusedWithOwner(cmd)
 	}
 	group("Repair it", repair(a.rejoinCommand()), repair(a.recoverCommand()), repair(a.restoreCommand()), a.kubeadmCommand(), a.refusedWithOwner(a.forceElectionCommand()), a.forgetCommand(), a.acceptLossCommand())
-	group(setUp, a.initCommand(), a.setupKubeadmCommand(), repair(a.bootstrapCommand()), a.cloudConfigCommand(), a.uninstallCommand())
+	group(setUp, a.initCommand(), a.setupKubeadmCommand(), repair(a.bootstrapCommand()), a.cloudConfigCommand(), a.monitoringCommand(), a.uninstallCommand())
 	group("Called by systemd", a.agentCommand(), a.guardCommand(), a.waitLeaveCommand())
 	root.SetHelpCommandGroupID(look)
 	root.SetCompletionCommandGroupID(setUp)

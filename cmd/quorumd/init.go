@@ -37,6 +37,8 @@ the current image of the system. The subnets must reach the APIs of AWS, etcd's 
 and the update servers of the system, for example through a NAT gateway. init refuses what
 cannot work, and warns if it cannot be sure.
 
+In both cases, monitoring/ has the scrape jobs and the alerts for Prometheus, and a dashboard.
+
 The agent's binary decides the architecture of the nodes, and init prints it. For arm64, run
 'GOARCH=arm64 make build', and add --binary bin/quorumd-linux-arm64. A cluster in AWS cannot
 change its architecture later.

@@ -27,6 +27,11 @@ var withoutNode = map[string][]string{
 	"version":      nil,
 	"help":         nil,
 
+	"monitoring scrape":          nil,
+	"monitoring rules":           nil,
+	"monitoring prometheus-rule": nil,
+	"monitoring dashboard":       nil,
+
 	"completion bash":         nil,
 	"completion fish":         nil,
 	"completion powershell":   nil,

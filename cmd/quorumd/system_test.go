@@ -28,6 +28,7 @@ func TestCommandsOnMac(t *testing.T) {
 		{"certificate billing --ca DIR/ca.pem", exitOK, "BEGIN CERTIFICATE"},
 		{"config check /dev/null", exitOK, "is valid"},
 		{"cloud-config --format iam --group etcd", exitOK, "autoscaling:"},
+		{"monitoring dashboard", exitOK, "panels"},
 		{"docs", exitOK, "runbook"},
 		{"explain AwaitLock", exitOK, "lock"},
 		{"restore --help", exitOK, "Usage:"},

@@ -81,6 +81,9 @@ func (c Command) create(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
+	if files, err = c.withMonitoring(files, o.Dir, d, configuration); err != nil {
+		return err
+	}
 	if err := createDirectory(o.Dir, 0o755, append(files, cloudconfig.File{Name: cloudconfig.ConfigFile, Mode: 0o644, Content: configuration})); err != nil {
 		return err
 	}
@@ -161,6 +164,9 @@ func (c Command) updateInAWS(ctx context.Context, dir string, saved, d cloudconf
 			return err
 		}
 	}
+	if files, err = c.withMonitoring(files, dir, d, configuration); err != nil {
+		return err
+	}
 	c.warnOfBucketPolicy(dir, d)
 	return replaceFiles(dir, files)
 }
@@ -183,6 +189,7 @@ func (c Command) sayNextSteps(d cloudconfig.Deployment, b agentBinary, dir strin
 	c.Say("Wrote %s: %d members on %s with %s, in account %s and region %s.", dir, d.Size, d.InstanceType, d.System, d.Account, d.Region)
 	c.sayArchitecture(d, b)
 	c.Say("Clients connect to %s with TLS. The backups go to the bucket %s.", d.DNSName, d.Bucket())
+	c.sayMonitoring(dir)
 	c.Say("To deploy it, you need the AWS CLI. Run:")
 	if !filepath.IsAbs(dir) {
 		dir = "./" + dir // otherwise a name that begins with a hyphen would be a flag

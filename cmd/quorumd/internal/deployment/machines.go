@@ -60,6 +60,9 @@ func (c Command) createOnMachines(o Options) error {
 	if err != nil {
 		return err
 	}
+	if files, err = c.withMonitoring(files, o.Dir, d, in.Config); err != nil {
+		return err
+	}
 	files = append(files, cloudconfig.File{Name: cloudconfig.ConfigFile, Mode: 0o644, Content: in.Config}, environment,
 		cloudconfig.File{Name: cloudconfig.CAFile, Mode: cloudconfig.SecretMode, Content: []byte(in.CA)},
 		cloudconfig.File{Name: ".gitignore", Mode: 0o644, Content: []byte("# Several files here contain the key of the CA.\n*\n")})
@@ -93,6 +96,9 @@ func (c Command) updateOnMachines(ctx context.Context, dir string, saved, d clou
 	generated, err := d.MachineFiles(in)
 	files, err := withOwnFiles(d, b, generated, err)
 	if err != nil {
+		return err
+	}
+	if files, err = c.withMonitoring(files, dir, d, in.Config); err != nil {
 		return err
 	}
 	for _, lack := range d.LacksOfNewMachine(in) {
@@ -132,6 +138,7 @@ func (c Command) sayMachines(d cloudconfig.Deployment, b agentBinary, dir string
 		c.Say("%d members tolerate no more failures than %d. Prefer an odd number.", n, n-1)
 	}
 	c.sayIgnitionSize(dir)
+	c.sayMonitoring(dir)
 }
 
 // The sizes above which a file for Ignition does not fit into the user data of each cloud, and into an ISO image of
@@ -158,11 +165,16 @@ func scriptCommand(dir string) string {
 	return "ssh MACHINE sudo sh <" + shell.Quote(filepath.Join(dir, cloudconfig.ScriptFile))
 }
 
+// SplitNodes returns the entries in the values of --nodes. A list from a file has line breaks, at which a flag
+// of the type StringSlice would silently end.
+func SplitNodes(values []string) []string {
+	return strings.FieldsFunc(strings.Join(values, ","), func(r rune) bool { return r == ',' || r == '\n' || r == '\r' })
+}
+
 // applyToMachines returns m with the flags of the command line.
 func (o Options) applyToMachines(m cloudconfig.Machines) (_ *cloudconfig.Machines, err error) {
 	if o.has("nodes") {
-		// A list from a file has line breaks, at which a flag of the type StringSlice would silently end.
-		m.Nodes = m.Named(strings.FieldsFunc(strings.Join(o.Machines.Nodes, ","), func(r rune) bool { return r == ',' || r == '\n' || r == '\r' }))
+		m.Nodes = m.Named(SplitNodes(o.Machines.Nodes))
 	}
 	if o.has("etcd-url") || o.has("etcd-sha256") {
 		m.EtcdURL, m.EtcdSHA256 = o.Machines.EtcdURL, o.Machines.EtcdSHA256
