@@ -47,6 +47,7 @@
 //	agent/restore/internal/judge     whether data is right for a restore, and what it changes
 //	agent/internal/backuprules       when a backup is due, and when the log begins a new range
 //	agent/internal/continuity        whether the data went back under the same cluster id
+//	agent/internal/lossreport        which recoveries an operator must still accept
 //	agent/internal/vitals            turns samples of a member into its vital signs
 //	agent/internal/waits             how long the rules wait before they act or warn
 //

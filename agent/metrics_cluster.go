@@ -10,9 +10,7 @@ import (
 type clusterMetrics struct {
 	state, expiry    *prometheus.GaugeVec
 	mayFail, desired prometheus.Gauge
-	// recovered and missing have no labels. They are vectors because their series must not exist
-	// without a recovery.
-	recovered, missing *prometheus.GaugeVec
+	recoveries       *recoveryMetrics
 }
 
 func newClusterMetrics(r prometheus.Registerer, self model.Self) clusterMetrics {
@@ -25,28 +23,18 @@ func newClusterMetrics(r prometheus.Registerer, self model.Self) clusterMetrics 
 			Help: "Voters that the cluster should have; 0 if that is unknown."}),
 		expiry: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "quorumd_certificate_expiry_timestamp_seconds",
 			Help: "Unix time at which a certificate of this node expires. For a certificate that only etcd's own unit names, the label is the URL at which etcd presents it. Certificates that the agent renews by itself appear only if the renewal is overdue."}, []string{"file"}),
-		recovered: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "quorumd_recovered_timestamp_seconds",
-			Help: "Unix time at which this node recovered a lost cluster, with its own data or with a backup. Exists for a week."}, nil),
-		missing: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "quorumd_recovery_missing_entries",
-			Help: "Minimum number of log entries that are missing since the recovery. 0 does not prove that none is missing, because the node knows only what the lost members had reported to it. Exists for a week on the node whose data was used."}, nil),
+		recoveries: newRecoveryMetrics(r),
 	}
 	// Prometheus itself adds the labels cluster and instance, so these labels need other names.
 	info := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "quorumd_node_info", Help: "Always 1. The labels show the name of the cluster and the instance."},
 		[]string{"cluster_name", "instance_id"})
 	info.WithLabelValues(self.ClusterName, string(self.Instance)).Set(1)
-	r.MustRegister(m.state, m.mayFail, m.desired, m.expiry, m.recovered, m.missing, info)
+	r.MustRegister(m.state, m.mayFail, m.desired, m.expiry, info)
 	return m
 }
 
 func (m clusterMetrics) update(d model.Decision, certificates []model.Certificate) {
-	m.recovered.Reset()
-	m.missing.Reset()
-	if r := d.Recovered; r != nil {
-		m.recovered.WithLabelValues().Set(float64(r.Done.Unix()))
-		if r.Snapshot.Name == "" { // after the restoration of a backup, the number is unknown
-			m.missing.WithLabelValues().Set(float64(r.Missing()))
-		}
-	}
+	m.recoveries.update(d.Recoveries)
 	m.expiry.Reset()
 	for _, c := range certificates {
 		if !c.NotAfter.IsZero() {

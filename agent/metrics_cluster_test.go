@@ -18,23 +18,27 @@ func TestClusterMetrics(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	m := newClusterMetrics(registry, model.Self{ClusterName: "prod", Instance: "i-a"})
 	ok := model.Summary{State: model.ClusterOK}
+	first, second := model.RecoveryReport{Lost: 0xa, Node: "i-b", Missing: 6, Done: time.Unix(5, 0)}, model.RecoveryReport{Lost: 0xb, Done: time.Unix(6, 0)}
 	for _, c := range []struct {
-		recovered    *model.Recovery
+		recovered    []model.KnownRecovery
 		certificates []model.Certificate
 		want         map[string]float64
 	}{
-		{&model.Recovery{End: model.LogEnd{Term: 2, Index: 10}, Committed: 16, Done: time.Unix(5, 0)}, []model.Certificate{{File: "old.pem", NotAfter: time.Unix(7, 0)}}, map[string]float64{
+		{[]model.KnownRecovery{{RecoveryReport: first, Open: true}}, []model.Certificate{{File: "old.pem", NotAfter: time.Unix(7, 0)}}, map[string]float64{
 			"quorumd_certificate_expiry_timestamp_seconds file=old.pem": 7,
+			"quorumd_recovery_open lost_cluster=a":                      1,
 			"quorumd_recovered_timestamp_seconds":                       5,
 			"quorumd_recovery_missing_entries":                          6,
 		}},
-		{&model.Recovery{Snapshot: model.StoredSnapshot{Name: "a"}, Done: time.Unix(6, 0)}, []model.Certificate{{File: "peer.pem", NotAfter: time.Unix(8, 0)}, {File: "invalid.pem"}}, map[string]float64{
+		{[]model.KnownRecovery{{RecoveryReport: second, Open: true}, {RecoveryReport: first}}, []model.Certificate{{File: "peer.pem", NotAfter: time.Unix(8, 0)}, {File: "invalid.pem"}}, map[string]float64{
 			"quorumd_certificate_expiry_timestamp_seconds file=peer.pem": 8,
+			"quorumd_recovery_open lost_cluster=a":                       0,
+			"quorumd_recovery_open lost_cluster=b":                       1,
 			"quorumd_recovered_timestamp_seconds":                        6,
 		}},
 		{nil, nil, map[string]float64{}},
 	} {
-		m.update(model.Decision{Summary: ok, Recovered: c.recovered}, c.certificates)
+		m.update(model.Decision{Summary: ok, Recoveries: c.recovered}, c.certificates)
 		maps.Copy(c.want, map[string]float64{
 			"quorumd_cluster_state state=ok": 1, "quorumd_cluster_state state=degraded": 0, "quorumd_cluster_state state=at-risk": 0,
 			"quorumd_cluster_state state=down": 0, "quorumd_cluster_state state=unknown": 0, "quorumd_members_may_fail": 0, "quorumd_desired_voters": 0,

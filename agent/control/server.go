@@ -50,6 +50,8 @@ type Agent struct {
 	Certificate NoteCertificate
 	AcceptLoss  AcceptLoss
 	CA          CAChanger
+	// AcceptRecovery ends the warning about the recovery of one lost cluster.
+	AcceptRecovery func(ctx context.Context, lost model.ClusterID) error
 	// QuietWarnings returns the warnings that only quorumd doctor shows.
 	QuietWarnings func() []model.Warning
 	// Headline returns the first two lines of quorumd status before the agent's first decision. It can be nil.
@@ -111,7 +113,7 @@ func NewServer(a Agent) *http.Server {
 	mux.HandleFunc("POST /v1/restarts", func(w http.ResponseWriter, r *http.Request) { serveRestarts(w, r, a.Restarts) })
 	mux.HandleFunc("POST /v1/cancel", func(w http.ResponseWriter, r *http.Request) { serveCancel(w, r, a.Withdraw) })
 	mux.HandleFunc("POST /v1/certificates", func(w http.ResponseWriter, r *http.Request) { serveCertificate(w, r, a.Certificate) })
-	mux.HandleFunc("POST /v1/accept-loss", func(w http.ResponseWriter, r *http.Request) { serveAcceptLoss(w, r, a.AcceptLoss) })
+	mux.HandleFunc("POST /v1/accept-loss", func(w http.ResponseWriter, r *http.Request) { serveAcceptLoss(w, r, a) })
 	mux.HandleFunc("GET /v1/ca", func(w http.ResponseWriter, r *http.Request) { serveCA(w, r, a.CA) })
 	mux.HandleFunc("POST /v1/ca/end", func(w http.ResponseWriter, r *http.Request) { serveEndOldCA(w, r, a.CA) })
 	mux.HandleFunc("GET /v1/locks", func(w http.ResponseWriter, r *http.Request) { serveLocks(w, r, a.Locks) })

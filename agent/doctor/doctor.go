@@ -16,6 +16,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/internal/problem"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -121,7 +122,7 @@ func Examine(f Facts) []Finding {
 		}
 	}
 	for _, w := range f.warnings() {
-		out = append(out, Finding{Word: w.Name, Failed: f.isFailure(w), Detail: w.Detail, Accepted: slices.Contains(f.Accepted, w.Name)})
+		out = append(out, Finding{Word: w.Name, Failed: f.isFailure(w), Detail: w.Detail, Accepted: warn.IsAccepted(f.Accepted, w.Name)})
 	}
 	addClosedPorts(adviceFor(f.Platform), f.Address, f.Hosts, add)
 	out = append(out, f.PortsLeft...)

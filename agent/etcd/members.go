@@ -30,10 +30,6 @@ func (c *Client) linkKey(id model.MemberID) string {
 	return c.linkPrefix() + id.String()
 }
 
-// reportPrefix is the prefix of the reports about recoveries. Each key ends with the id of the lost
-// cluster.
-func (c *Client) reportPrefix() string { return c.prefix() + "recovered/" }
-
 // removalPrefix is the prefix of the removals that quorumd remove has begun. Each key ends with the member's id,
 // and has the name of its node.
 func (c *Client) removalPrefix() string { return c.prefix() + "removals/" }
@@ -68,7 +64,7 @@ func (c *Client) readRoster(ctx context.Context, e *endpoint) (roster, error) {
 	// Read the keys before the member list, because a removal deletes a member's keys last. If the
 	// list came first, it could still contain a member whose keys are already deleted.
 	keys, err := e.cl.Txn(ctx).Then(clientv3.OpGet(c.joinPrefix(), clientv3.WithPrefix()), clientv3.OpGet(c.linkPrefix(), clientv3.WithPrefix()),
-		clientv3.OpGet(c.reportPrefix(), clientv3.WithPrefix(), clientv3.WithKeysOnly()), c.getCertificates(),
+		clientv3.OpGet(c.reportPrefix(), clientv3.WithPrefix()), c.getCertificates(),
 		clientv3.OpGet(c.removalPrefix(), clientv3.WithPrefix())).Commit()
 	if err != nil {
 		return roster{}, err
@@ -98,11 +94,7 @@ func (c *Client) readRoster(ctx context.Context, e *endpoint) (roster, error) {
 		joins: map[model.InstanceID]join{},
 		links: map[model.MemberID]int64{},
 	}
-	for _, kv := range keys.Responses[2].GetResponseRange().GetKvs() {
-		if lost, err := model.ParseID[model.ClusterID](strings.TrimPrefix(string(kv.Key), c.reportPrefix())); err == nil {
-			r.Replaced = append(r.Replaced, lost)
-		}
-	}
+	c.addReports(&r.MemberList, keys.Responses[2].GetResponseRange().GetKvs())
 	for _, m := range list.Members {
 		r.Members = append(r.Members, model.Member{
 			ID: model.MemberID(m.ID), Name: m.Name, Learner: m.IsLearner,

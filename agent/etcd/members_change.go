@@ -117,19 +117,6 @@ func (c *Client) linkInstance(ctx context.Context, id model.MemberID, instance m
 	})
 }
 
-// SaveReport saves the report about the recovery of a lost cluster, unless it is already saved.
-func (c *Client) SaveReport(ctx context.Context, lost model.ClusterID, text string) error {
-	key := c.reportPrefix() + lost.String()
-	err := c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
-		_, err := e.cl.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(key), "=", 0)).Then(clientv3.OpPut(key, text)).Commit()
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("save the report about the recovery: %w", err)
-	}
-	return nil
-}
-
 func memberAt(l model.MemberList, peerURL string) (model.Member, bool) {
 	for _, m := range l.Members {
 		if slices.Contains(m.PeerURLs, peerURL) {

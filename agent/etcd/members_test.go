@@ -352,6 +352,24 @@ func TestSaveReport(t *testing.T) {
 	if saved != "first" {
 		t.Errorf("the saved report is %q, want the first one", saved)
 	}
+
+	at := time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)
+	must(t, c.AcceptRecovery(ctx, 0xa1, at))
+	must(t, c.AcceptRecovery(ctx, 0xc3, at)) // before its report
+	l, err = c.Members(ctx)
+	must(t, err)
+	if len(l.Replaced) != 2 || !cmp.Equal(l.AcceptedEarly, []model.ClusterID{0xc3}) {
+		t.Errorf("%v are replaced, and %v accepted early; want c3 only in the second list", l.Replaced, l.AcceptedEarly)
+	}
+	must(t, c.SaveReport(ctx, 0xc3, "late"))
+	must(t, c.SaveReport(ctx, 0xd4, "since 2026-11-24 12:00:00 UTC, cluster b continues with the data of i-a; later writes may be missing"))
+	l, err = c.Members(ctx)
+	must(t, err)
+	for i, want := range []time.Time{at, {}, at, {}} {
+		if r := l.Reports[i]; !r.Accepted.Equal(want) || !r.Lasting {
+			t.Errorf("got %+v, want a lasting report with the acceptance %s", r, want)
+		}
+	}
 }
 
 func TestMoveLeader(t *testing.T) {

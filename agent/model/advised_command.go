@@ -51,6 +51,7 @@ const (
 	CmdSetupKubeadm
 	CmdRestore
 	CmdPrepareRestore
+	CmdAcceptLoss
 
 	// NumCommandKinds is not a command.
 	NumCommandKinds
@@ -88,6 +89,7 @@ var commandWords = [NumCommandKinds]string{
 	CmdSetupKubeadm:    "quorumd setup-kubeadm",
 	CmdRestore:         "quorumd restore --others-stopped",
 	CmdPrepareRestore:  "quorumd kubeadm prepare",
+	CmdAcceptLoss:      "quorumd accept-loss",
 }
 
 // String returns the words with which each command of this kind begins.

@@ -127,9 +127,10 @@ type Decision struct {
 	SavedLocally bool
 	// Repaired is when this node last replaced its member because of wrong data, or zero.
 	Repaired time.Time
-	// Recovered is the recovery that the warning Recovered describes, or nil if there is no such
-	// warning.
+	// Recovered is this node's own recovery while the warning Recovered describes it, or nil.
 	Recovered *Recovery
+	// Recoveries are all recoveries that this node knows, with the newest first.
+	Recoveries []KnownRecovery
 	// Space is this agent's report for the other agents during a NOSPACE alarm. Spaces has the state of
 	// each member's database, and is nil without the alarm.
 	Space  SpaceReport

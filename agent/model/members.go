@@ -25,6 +25,10 @@ type MemberList struct {
 	// Replaced are the lost clusters that this cluster has replaced, directly or through other lost
 	// clusters. They come from the reports that [SaveReport] has written to etcd.
 	Replaced []ClusterID
+	// Reports are these reports, in the same order.
+	Reports []RecoveryReport
+	// AcceptedEarly are the lost clusters whose recovery an operator has accepted, but whose report is not saved yet.
+	AcceptedEarly []ClusterID
 	// Removals has the name and the id of each member whose removal quorumd remove has begun. Only Members shows
 	// whether it has succeeded.
 	Removals []InstanceID

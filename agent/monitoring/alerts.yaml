@@ -59,6 +59,14 @@ groups:
       summary: "restarts did not help, and the agents do not restart etcd again"
       runbook: "quorumd explain EtcdRestartsExhausted"
       runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#no-leader"
+  - alert: EtcdRecovered
+    # The range holds the alert while agents restart. One node that knows of the acceptance ends it.
+    expr: min by (job, cluster, lost_cluster) (last_over_time(quorumd_recovery_open[15m])) == 1
+    labels: {severity: page}
+    annotations:
+      summary: "etcd was recovered, and acknowledged writes may be missing"
+      runbook: "quorumd explain EtcdRecovered"
+      runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#after-a-recovery"
   - alert: EtcdDataWentBack
     expr: max by (job, cluster) (quorumd_data_went_back) == 1
     for: 30s # a node that was off needs a moment to learn that the loss is accepted
@@ -100,10 +108,12 @@ groups:
       summary: "a stored log is late, and the best store can lack the writes of the last {{ $value | humanizeDuration }}"
       runbook: "quorumd explain BackupLogOverdue"
   - alert: QuorumdWarning
+    # Recovered has its own alert, unless all agents are of a release without its metric.
     # BackupLate, LogLate and DataWentBack have their own alerts. EtcdFailing ends with each start of etcd, so the second part
     # holds it until the next crash. A warning in accepted_warnings has no series.
     expr: >-
-      max by (job, cluster, name) (quorumd_warning{name!~"BackupLate|LogLate|DataWentBack"}) == 1
+      max by (job, cluster, name) (quorumd_warning{name!~"BackupLate|LogLate|DataWentBack|Recovered"}) == 1
+      or max by (job, cluster, name) (quorumd_warning{name="Recovered"} unless on (job, cluster) quorumd_recovery_open) == 1
       or max by (job, cluster, name) (
         max_over_time(quorumd_warning{name="EtcdFailing"}[3m])
         and ignoring (name, cause) time() - quorumd_etcd_last_exit_timestamp_seconds < 180

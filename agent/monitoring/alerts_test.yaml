@@ -256,3 +256,23 @@ tests:
     exp_alerts: [{exp_labels: {severity: ticket, job: quorumd, cluster: warns, name: DiskSlow}, exp_annotations: {summary: "an agent warns: DiskSlow", runbook: "quorumd explain DiskSlow"}}]
   promql_expr_test:
   - {expr: 'count(ALERTS{cluster="accepts"})', eval_time: 6m, exp_samples: []}
+
+- name: each recovery pages at once, through a gap, until one node knows of its acceptance
+  interval: 1m
+  input_series:
+  - {series: 'quorumd_recovery_open{job="quorumd",instance="a",lost_cluster="a1"}', values: '1 1 stale _x6 1x30'}
+  - {series: 'quorumd_recovery_open{job="quorumd",instance="b",lost_cluster="a1"}', values: '_x10 1x9 0x20'}
+  - {series: 'quorumd_recovery_open{job="quorumd",instance="b",lost_cluster="b2"}', values: '_x15 1x9 0x15'}
+  - {series: 'quorumd_warning{job="quorumd",instance="b",name="Recovered"}', values: '_x10 1x14 stale'}
+  alert_rule_test:
+  - eval_time: 0m
+    alertname: EtcdRecovered
+    exp_alerts:
+    - &firstRecovery
+      exp_labels: {severity: page, job: quorumd, lost_cluster: a1}
+      exp_annotations: &recovered {summary: "etcd was recovered, and acknowledged writes may be missing", runbook: "quorumd explain EtcdRecovered", runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#after-a-recovery"}
+  - {eval_time: 8m, alertname: EtcdRecovered, exp_alerts: [*firstRecovery]}
+  - {eval_time: 15m, alertname: EtcdRecovered, exp_alerts: [*firstRecovery, &secondRecovery {exp_labels: {severity: page, job: quorumd, lost_cluster: b2}, exp_annotations: *recovered}]}
+  - {eval_time: 20m, alertname: EtcdRecovered, exp_alerts: [*secondRecovery]}
+  - {eval_time: 20m, alertname: QuorumdWarning}
+  - {eval_time: 25m, alertname: EtcdRecovered}

@@ -30,6 +30,7 @@ func FetchPeer(ctx context.Context, client *http.Client, baseURL string) (model.
 func BriefFromPass(v model.View, d model.Decision, about Identity) Status {
 	v.Members.Value.Members, v.Health, v.Peers, v.Outcomes, v.Lock = nil, nil, nil, nil, model.Fact[model.Lock]{}
 	d.Warnings, d.Spaces, d.Compared, about.AgentURL = nil, nil, model.ComparisonReport{}, nil
+	d.Recoveries = nil
 	s := FromPass(v, d, about)
 	if s.Agents = nil; s.Cluster.Do == "" || s.Cluster.OnlyWarns() { // a warning does not help a node that seeks its cluster
 		s.Cluster = Cluster{State: s.Cluster.State}

@@ -81,6 +81,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 		Facts:       fromFacts(v),
 		Agents:      fromPeers(v, about.AgentURL),
 	}
+	s.OpenRecoveries = fromRecoveries(d.Recoveries)
 	if v.Data.Known() {
 		// If the data's volume is not mounted yet, the directory is empty, but the node still has data.
 		has := !v.Data.Value.Empty || v.Record.NotMounted(v.Data.Value) != ""

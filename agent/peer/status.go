@@ -63,6 +63,8 @@ type Status struct {
 	Backups *Backups `json:"backups,omitempty"`
 	// Breaks are the times at which the data went back under this cluster's id. The oldest is first.
 	Breaks []Break `json:"breaks,omitempty"`
+	// OpenRecoveries wait for quorumd accept-loss. The newest is first.
+	OpenRecoveries []OpenRecovery `json:"open_recoveries,omitempty"`
 	// Verify is missing until the agent knows of a comparison, and in the status of earlier releases.
 	Verify *Verify `json:"verify,omitempty"`
 	// CAAnswer is missing unless the CA is in an SSM parameter, and in the status of earlier releases.

@@ -93,7 +93,8 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	d.NoRestart = restart.Refusal(p).From(string(v.Self.Instance)).String() // a command on another node shows it
 	d.Interrupt = defrag.Interrupt(p)
 	d.Writes = report.RecordWrites(p, d.Tasks)
-	d.Warnings, d.Recovered = report.Warnings(p, d.Verdicts[model.ConcernJoin].Question), recovery.Recovered(p)
+	d.Recoveries = recovery.Known(p)
+	d.Warnings, d.Recovered = report.Warnings(p, d.Verdicts[model.ConcernJoin].Question), recovery.Recovered(p, d.Recoveries)
 	d.Warnings, d.QuietWarnings = report.SplitQuiet(p.Config, d.Warnings)
 	d.Space, d.Spaces = p.State.Space.Report, p.Spaces
 	d.Verify, d.Compared, d.Repaired = verify.Report(p), p.State.Verify.Newest, verify.LastRepair(p)

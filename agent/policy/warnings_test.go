@@ -194,8 +194,8 @@ func TestClusterWarnings(t *testing.T) {
 	}
 }
 
-// TestRecoveredWarning checks that the node that has recovered a cluster warns for a week about
-// missing writes.
+// TestRecoveredWarning checks that the node that has recovered a cluster warns about missing writes
+// before etcd has the report.
 func TestRecoveredWarning(t *testing.T) {
 	done := time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)
 	recovery := model.Recovery{Lost: 0xc0ffee, Terminated: []model.InstanceID{"i-b", "i-c"}, End: model.LogEnd{Term: 7, Index: 81245}, Done: done}
@@ -206,6 +206,8 @@ func TestRecoveredWarning(t *testing.T) {
 	abandoned := recovery
 	abandoned.Terminated, abandoned.Abandoned = nil, recovery.Terminated
 	final := model.Recovery{Lost: recovery.Lost, Done: done, Snapshot: model.StoredSnapshot{Name: "final/1", Taken: done.Add(-24 * time.Hour), Final: true}}
+	finalOfEarlier := final // the lost cluster has served after that backup
+	final.Lost = final.Snapshot.Cluster()
 	copied := model.Recovery{Lost: recovery.Lost, Done: done, Snapshot: stored}
 	replayed := model.Recovery{Lost: stored.Cluster(), Terminated: []model.InstanceID{"i-04e16ae79898c1d24", "i-09344ed7e8b160801"}, Done: done, Snapshot: stored}
 	replayed.Snapshot.Log = model.LogPoint{Index: 200, Revision: 163, Time: stored.Taken.Add(29 * time.Second)}
@@ -220,6 +222,7 @@ func TestRecoveredWarning(t *testing.T) {
 		{&copied, time.Hour, "since 2026-11-24 12:00:00 UTC, cluster beef continues with the backup " + stored.String() + " of cluster 9; all later writes are missing"},
 		{&replayed, time.Hour, "cluster 9 lost all members (terminated: i-04e16ae79898c1d24 i-09344ed7e8b160801); since 2026-11-24 12:00:00 UTC, cluster beef continues with the backup " +
 			replayed.Snapshot.String() + "; all later writes are missing"},
+		{&finalOfEarlier, time.Hour, "since 2026-11-24 12:00:00 UTC, cluster beef continues with the backup " + final.Snapshot.String() + " of cluster 1; all later writes are missing"},
 		{&final, time.Hour, ""}, // nothing is missing
 		{&recovery, 8 * 24 * time.Hour, ""},
 		{&open, time.Hour, ""},

@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"slices"
-
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -201,10 +199,7 @@ func (a *agent) effectEtcd(call *call, applied func()) error {
 		applied()
 		c.remove(act.Member)
 	case model.SaveReport:
-		if !slices.Contains(c.replaced, act.Lost) {
-			c.replaced = append(c.replaced, act.Lost)
-			c.changed()
-		}
+		c.saveReport(act)
 	case model.EndRestartRequest:
 		c.endRestartRequest(act.Result)
 	case model.EndDefragRequest:

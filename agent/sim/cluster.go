@@ -33,6 +33,10 @@ type cluster struct {
 	lossAccepted bool
 	// replaced are the lost clusters in the reports that agents have saved in etcd.
 	replaced []model.ClusterID
+	reports  []model.RecoveryReport
+	// lossOf is the lost cluster in the report about this cluster's own start. It stays 0 if fromFinal is set, because a final backup lacks nothing.
+	lossOf    model.ClusterID
+	fromFinal bool
 	// If wedged is true, etcd elects no leader until all voters have been down at the same time. If
 	// hopeless is also true, even a stop of all voters does not help.
 	wedged, hopeless bool
@@ -146,7 +150,7 @@ func (c *cluster) changed() {
 			c.list.Joins[u] = i
 		}
 	}
-	c.list.Instances, c.list.Replaced = maps.Clone(c.links), slices.Clone(c.replaced)
+	c.list.Instances, c.list.Replaced, c.list.Reports = maps.Clone(c.links), slices.Clone(c.replaced), slices.Clone(c.reports)
 	for _, m := range c.members {
 		e := model.Member{ID: m.id, Name: m.name, PeerURLs: []string{m.url}, Learner: m.learner}
 		if m.client != "" {

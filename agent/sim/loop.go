@@ -191,6 +191,7 @@ func (a *agent) pass() {
 	d := w.Decision
 	a.checkMarks(&d)
 	a.checkBreak(&v, &d)
+	a.checkRecoveryTold(&d)
 	a.publishSummary(d.Summary)
 	a.publishReadiness(d.Readiness)
 	if a.space != d.Space {

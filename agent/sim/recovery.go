@@ -102,6 +102,7 @@ func (m *machine) formSuccessor(old *cluster, index uint64, revision int64, from
 	next.rev = m.firstRevision(revision, act)
 	next.origin = origin{revision: next.rev, index: index, unused: true}
 	next.replaced, next.electionsSince = slices.Clone(old.replaced), m.w.now
+	next.reports, next.fromFinal = slices.Clone(old.reports), act.Snapshot.Final
 	next.lock = lock{slots: old.lock.slots, holders: slices.Clone(old.lock.holders), lastAcquired: old.lock.lastAcquired, pause: old.lock.pause, moves: old.lock.moves}
 	if !act.KeepLocks {
 		next.lock.holders = nil

@@ -37,7 +37,7 @@ type Variant struct {
 
 // Variants lists the broken policies.
 func Variants() []Variant {
-	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), revisionVariants(), tagVariants(), lastDataVariants(), backupVariants(), logVariants(), lyingVariants(), localVariants(), outageVariants(), pauseVariants(), drainVariants(), crashVariants(), slowVariants(), offlineVariants(), changeVariants(), fullVariants(), spaceVariants(), dataVariants(), staticVariants(), ownerVariants(), breakVariants(), adviceVariants()), []Variant{
+	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), revisionVariants(), tagVariants(), lastDataVariants(), backupVariants(), logVariants(), lyingVariants(), localVariants(), outageVariants(), pauseVariants(), drainVariants(), crashVariants(), slowVariants(), offlineVariants(), changeVariants(), fullVariants(), spaceVariants(), dataVariants(), staticVariants(), ownerVariants(), breakVariants(), reportVariants(), adviceVariants()), []Variant{
 		{Name: "etcd stopped because its unit is unknown", Invariant: VoterRuns, Decide: stopUnknown},
 		{Name: "lock ignored", Invariant: OneDisrupted, View: ignoreLock, Decide: removeUnmarked},
 		{Name: "all other voters treated as healthy", Invariant: QuorumKept, View: allHealthy},

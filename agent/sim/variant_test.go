@@ -104,6 +104,7 @@ var caughtIn = map[string]*scene{
 	"only the own quota compared":                            &quotaIsRaised,
 	"database counts as full above half of the quota":        &mostDataIsLive,
 	"turns of other agents ignored":                          &mostDataIsLive,
+	"reports in etcd ignored":                                &survivorLacksEntries,
 	"other groups ignored":                                   &groupIsReplaced,
 	"pause ignored":                                          &updateInPause,
 	"pause not compared when the lock is marked":             &pauseRacesWithClient,

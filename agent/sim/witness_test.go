@@ -54,7 +54,7 @@ var (
 		for range 3 {
 			w.scaleToZero()
 			w.scaleUpWith(w.group.tag)
-			w.current().replaced = nil
+			w.current().replaced, w.current().reports = nil, nil
 		}
 		w.group.setTag(tagValue{id: first})
 	}}

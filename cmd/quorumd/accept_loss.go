@@ -22,12 +22,13 @@ func (a *app) acceptLossCommand() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "accept-loss",
-		Short: "Keep the present data after it went back, and end the alarm",
-		Long: `End the alarm DataWentBack without a restore, for example after you have emptied or restored
-etcd on purpose. The command shows the loss, and asks. It does not change etcd's data.
+		Short: "End the alarm after a recovery, or after the data went back",
+		Long: `End the warning Recovered after you have checked the last writes of your applications. Or end
+the alarm DataWentBack without a restore, for example after you have emptied or restored etcd
+on purpose. The command shows each loss, and asks. It changes no key of your applications.
 
-Run it on one node. The other agents learn it from this one. If the data goes back again,
-the alarm returns. If no loss is open, the command succeeds.`,
+Run it on one node. The other agents follow. It accepts only what it has shown, so the next
+loss raises the alarm again. If no loss is open, the command succeeds.`,
 		Example: `  quorumd accept-loss`,
 		Args:    cobra.NoArgs,
 	}
@@ -40,50 +41,96 @@ the alarm returns. If no loss is open, the command succeeds.`,
 	return cmd
 }
 
-// acceptLoss names the last break that it has shown, so one that happens during the question stays open.
+// acceptLoss names what it has shown, so a loss that happens during the question stays open.
 func (a *app) acceptLoss(ctx context.Context, agent *control.Client, yes bool) error {
-	open, err := openBreaks(ctx, agent)
+	shown, err := readLosses(ctx, agent)
 	if err != nil {
 		return err
 	}
-	if len(open) == 0 {
+	if shown.isEmpty() {
 		_, err := fmt.Fprintln(a.ui.out, "Nothing was changed, because this node's agent knows of no open loss.")
 		return err
 	}
-	for _, b := range open {
-		a.ui.say("Cluster %s had %s, and its data went back before %s.", b.Cluster, b.Before, b.Seen.UTC().Format(time.RFC3339))
-	}
-	a.ui.say("The cluster continues without the lost writes. To restore them instead, follow: quorumd status")
+	a.showLosses(shown)
 	if err := a.ui.confirm(ctx, yes); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, acceptWithin)
 	defer cancel()
-	last := open[len(open)-1].Seen
-	if err := agent.AcceptLoss(ctx, last); err != nil {
+	if err := shown.accept(ctx, agent); err != nil {
 		return err
 	}
-	if err := awaitAccepted(ctx, agent, last); err != nil {
+	if err := awaitAccepted(ctx, agent, shown); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintln(a.ui.out, "The loss is accepted. The other nodes follow within seconds.")
 	return err
 }
 
-func awaitAccepted(ctx context.Context, agent *control.Client, last time.Time) error {
+func (a *app) showLosses(l openLosses) {
+	for _, r := range l.recoveries {
+		a.ui.say("Recovered: %s.", r.Text)
+	}
+	if len(l.recoveries) > 0 {
+		a.ui.say("Check the last writes of your applications first, and repeat those that are missing.")
+	}
+	for _, b := range l.breaks {
+		a.ui.say("Cluster %s had %s, and its data went back before %s.", b.Cluster, b.Before, b.Seen.UTC().Format(time.RFC3339))
+	}
+	if len(l.breaks) > 0 {
+		a.ui.say("The cluster continues without the lost writes. To restore them instead, follow: quorumd status")
+	}
+}
+
+func awaitAccepted(ctx context.Context, agent *control.Client, shown openLosses) error {
 	for {
-		switch open, err := openBreaks(ctx, agent); {
-		case err != nil || len(open) == 0:
+		switch open, err := readLosses(ctx, agent); {
+		case err != nil || open.isEmpty():
 			return err
-		case open[0].Seen.After(last):
+		case !open.hasAnyOf(shown) && len(open.breaks) > 0:
 			return errors.New("that loss is accepted, but the data went back again since then; run: quorumd status")
+		case !open.hasAnyOf(shown):
+			return errors.New("that loss is accepted, but another recovery has happened since then; run: quorumd status")
 		case !sleep.For(ctx, 50*time.Millisecond):
 			return errors.New("the agent has saved the request, but still reports the loss; run: quorumd status")
 		}
 	}
 }
 
-func openBreaks(ctx context.Context, agent *control.Client) ([]peer.Break, error) {
+// openLosses are the losses that no operator has accepted.
+type openLosses struct {
+	breaks     []peer.Break // the oldest is first
+	recoveries []peer.OpenRecovery
+}
+
+func readLosses(ctx context.Context, agent *control.Client) (openLosses, error) {
 	s, err := agent.Status(ctx)
-	return slices.DeleteFunc(s.Breaks, func(b peer.Break) bool { return b.Settled }), err
+	return openLosses{slices.DeleteFunc(s.Breaks, func(b peer.Break) bool { return b.Settled }), s.OpenRecoveries}, err
+}
+
+func (l openLosses) isEmpty() bool { return len(l.breaks)+len(l.recoveries) == 0 }
+
+func (l openLosses) lastBreak() time.Time { return l.breaks[len(l.breaks)-1].Seen }
+
+func (l openLosses) hasAnyOf(shown openLosses) bool {
+	for _, r := range shown.recoveries {
+		if slices.ContainsFunc(l.recoveries, func(o peer.OpenRecovery) bool { return o.LostCluster == r.LostCluster }) {
+			return true
+		}
+	}
+	return len(l.breaks) > 0 && len(shown.breaks) > 0 && !l.breaks[0].Seen.After(shown.lastBreak())
+}
+
+func (l openLosses) accept(ctx context.Context, agent *control.Client) error {
+	if len(l.breaks) > 0 {
+		if err := agent.AcceptLoss(ctx, l.lastBreak()); err != nil {
+			return err
+		}
+	}
+	for _, r := range l.recoveries {
+		if err := agent.AcceptRecovery(ctx, r.LostCluster); err != nil {
+			return fmt.Errorf("%w; follow quorumd status until etcd accepts writes, and then run again: quorumd accept-loss", err)
+		}
+	}
+	return nil
 }

@@ -17,6 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 )
@@ -33,6 +34,7 @@ func recoverySuites() []suite {
 				return w.loseQuorum(ids...)
 			}},
 			{name: "two of three machines, a follower remains", within: 3 * time.Minute, run: followerSurvives},
+			{name: "both recoveries accepted", within: time.Minute, run: acceptRecoveries},
 			{name: "two of three machines powered off and abandoned, then powered on", within: 3 * time.Minute, run: abandonTwo},
 		}},
 		{name: "all machines terminated at the same time", core: true, cfg: both(withAuth, backupsInS3), scenarios: []scenario{
@@ -139,6 +141,38 @@ func followerSurvives(w *world) error {
 	checkKept := w.writesOf(w.Host(ids[1]))
 	must(w.awaitRecovery(lost...))
 	return checkKept()
+}
+
+// acceptRecoveries checks that each node reports both recoveries, until an operator accepts them on one node.
+func acceptRecoveries(w *world) error {
+	hosts := w.threeHosts()
+	awaitWarnings := func(want int) {
+		for _, h := range hosts {
+			must(w.await(fmt.Sprintf("%s to report %d recoveries", h.ID, want), func() error {
+				s, err := w.Status(w.ctx, h.ID)
+				got := slices.DeleteFunc(s.Decision.Warnings, func(w peer.Warning) bool { return w.Name != model.WarnRecovered })
+				if err == nil && len(got) != want {
+					err = fmt.Errorf("it reports %v", got)
+				}
+				return err
+			}))
+		}
+	}
+	awaitWarnings(2)
+	followers, _ := w.followers()
+	if out := get(w.quorumd(w.Host(followers[0]), "accept-loss", "--yes")); strings.Count(out, "continues with the data of") != 2 {
+		return fmt.Errorf("accept-loss does not show both recoveries:\n%s", out)
+	}
+	awaitWarnings(0)
+	client := get(w.Client(w.Endpoints()...))
+	defer client.Close()
+	joins := "/quorumd/" + w.ClusterName + "/join/"
+	for _, kv := range get(client.Get(w.ctx, joins, clientv3.WithPrefix())).Kvs {
+		if !slices.ContainsFunc(hosts, func(h *processhosts.Host) bool { return joins+h.ID == string(kv.Key) }) {
+			return fmt.Errorf("the key %s of a lost member remains", kv.Key)
+		}
+	}
+	return nil
 }
 
 // writesOf reads the application's writes from the data of one member, even without a quorum. After

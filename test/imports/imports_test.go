@@ -106,7 +106,7 @@ func TestPure(t *testing.T) {
 	all := list(t)
 	pure := []string{module + "/agent/policy", module + "/agent/model", module + "/agent/core", module + "/agent/shell", module + "/agent/internal/waits",
 		module + "/agent/internal/backuprules", module + "/agent/internal/vitals", module + "/agent/internal/continuity", module + "/agent/restore/internal/judge",
-		module + "/agent/internal/oldcluster", module + "/agent/internal/say", module + "/agent/internal/problem", module + "/agent/internal/warn"}
+		module + "/agent/internal/lossreport", module + "/agent/internal/oldcluster", module + "/agent/internal/say", module + "/agent/internal/problem", module + "/agent/internal/warn"}
 	for path := range all {
 		if below(path, rulesDir) {
 			pure = append(pure, path)

@@ -13,12 +13,13 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd"
 )
 
-// releaseLocks removes all slots and queue entries of quorumd's locks from the new database. Their
-// nodes have possibly released them since, and the slot of an operator would never expire.
+// dropOldKeys removes quorumd's keys about the old members from the new database. Unless keepLocks is set, it also
+// removes all slots and queue entries of quorumd's locks. Their nodes have possibly released them since, and the slot
+// of an operator would never expire.
 //
 // It deletes each revision of these keys, which no client can notice, because the new cluster begins
 // with a compaction. etcd's own way to delete a key would need memory for all keys.
-func releaseLocks(ctx context.Context, be backend.Backend, report func(string)) error {
+func dropOldKeys(ctx context.Context, be backend.Backend, keepLocks bool, report func(string)) error {
 	tx := be.BatchTx()
 	tx.LockOutsideApply()
 	defer tx.Unlock()
@@ -29,7 +30,7 @@ func releaseLocks(ctx context.Context, be backend.Backend, report func(string)) 
 		if err != nil {
 			return err
 		}
-		if etcd.IsLockClaim(key) {
+		if etcd.IsMemberKey(key) || !keepLocks && etcd.IsLockClaim(key) {
 			revisions, newest[string(key)] = append(revisions, bytes.Clone(revision)), bytes.Clone(value)
 		}
 		return context.Cause(ctx)

@@ -17,7 +17,7 @@ import (
 )
 
 // TestLocks checks a cluster in which members and workers hold their locks and wait for them. These
-// claims must stay only if the job says so. A pause and the keys of clients always stay.
+// claims must stay only if the job says so. A pause and the keys of clients always stay, and those about members never do.
 func TestLocks(t *testing.T) {
 	ctx := withTimeout(t)
 	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
@@ -60,7 +60,12 @@ func TestLocks(t *testing.T) {
 		_, err := client(t, m).Put(ctx, kept[i], value)
 		must(t, err)
 	}
-	before, backup := keys(), saveSnapshot(ctx, t, client(t, m))
+	before := keys()
+	for _, key := range []string{"join/i-b", "members/b1", "lock/members/defrag/i-b"} {
+		_, err := client(t, m).Put(ctx, "/quorumd/main/"+key, "")
+		must(t, err)
+	}
+	backup := saveSnapshot(ctx, t, client(t, m))
 	kept = slices.Sorted(slices.Values(append(kept, "/quorumd/main/lock/members/turn", "/quorumd/main/lock/web/turn")))
 
 	for _, c := range []struct {

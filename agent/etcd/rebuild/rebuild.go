@@ -289,10 +289,8 @@ func (j Job) finishDatabase(ctx context.Context, path string, report func(string
 	}
 	be := backend.NewDefaultBackend(zap.NewNop(), path)
 	defer be.Close()
-	if !j.KeepLocks {
-		if err := releaseLocks(ctx, be, report); err != nil {
-			return err
-		}
+	if err := dropOldKeys(ctx, be, j.KeepLocks, report); err != nil {
+		return err
 	}
 	if j.DropLeases {
 		if err := dropLeases(ctx, be, report); err != nil {

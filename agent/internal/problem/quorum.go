@@ -74,13 +74,16 @@ var (
 	ReplaceLostTag   = decide("If the cluster in the tag is lost, continue with the data of {this node}. Correct the tag", given)
 	ReplaceCopiedTag = decide("If this data is the group's own, the tag was copied. Correct the tag", given)
 
-	Recovered = warning("Recovered", 0, recovered, lostQuorum+"the data of {node}[ up to log entry {name2}]; later writes may be missing", none).
-			explained("The old cluster permanently lost its quorum. A new cluster continues with the data of this node, or with a backup that this node restored. The warning stays for a week.", "Run `quorumd status`, which shows where the data ends. If the cluster continues with its final backup, nothing is missing. Otherwise check the last writes of your applications, and repeat those that are missing. A node that had data of the old cluster keeps it in `/var/lib/etcd.archive`.")
+	// etcd stores these causes as the report, and package lossreport reads them.
+	Recovered = warning("Recovered", 0, recovered, lostQuorum+"the data of {node}[ up to log entry {name2}]; later writes may be missing",
+		decide("Check the last writes of your applications, and repeat those that are missing. Then run", "quorumd accept-loss")).
+		explained("The old cluster permanently lost its quorum. A new cluster continues with the data of one node, or with a backup. Each node warns until an operator accepts this recovery. `accepted_warnings` does not hide the warning.", "Run `quorumd status`, which shows where the data ends. Check the last writes of your applications, and repeat those that are missing. Then run `quorumd accept-loss` on any member. A node that had data of the old cluster keeps it in `/var/lib/etcd.archive`.")
 	EntriesMissing = Recovered.or(lostQuorum+"the data of {node}[ up to log entry {name2}]; at least {count} later entries are missing", none)
 	BackupWasNewer = Recovered.or(lostQuorum+"{text}[, which was newer than the data of the remaining members]"+laterMissing, none)
 	OnlyBackupLeft = Recovered.or("<cluster {id} lost all members[ ({name})]; >"+continues+"{text}"+laterMissing, none)
 	BackupOfOther  = Recovered.or(continues+"{text} of cluster {id3}[ ({name})]"+laterMissing, none)
 	FinalRestored  = Recovered.or("<cluster {id} ended; >"+continues+"its final backup[ {name2}], which contains all writes", none)
+	ReportDamaged  = Recovered.or("a recovery has replaced cluster {id}[, and its report in etcd is damaged]; writes may be missing", none)
 	Abandoned      = warning("Abandoned", Outage, majorityLost, "clients may still write to the old cluster {id}, and these writes are lost", decide("Terminate its instances as soon as EC2 can do that", given)).
 			explained("The cluster was recovered with `quorumd recover --abandon`. The abandoned instances may still run members of the old cluster. If clients write to them, these writes are lost.", "Make sure that no client reaches these instances. Terminate them as soon as EC2 can do that, with the command that `quorumd status` shows. If an instance returns before that, its node archives the old data and joins the new cluster.")
 )

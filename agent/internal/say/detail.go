@@ -40,7 +40,7 @@ func Detailf(format string, values ...any) Text {
 }
 
 // FromEarlierRelease returns the data of a sentence that an agent has published without any. The wording of those
-// releases no longer changes, so it shows where the marks belong. Nothing else searches a sentence.
+// releases no longer changes, so it shows where the marks belong. Only this function and [Match] search a sentence.
 func FromEarlierRelease(sentence string) Text {
 	return splice(sentence, releasedSelf, func(found string) Text { return Phrase("{" + found + "}").With() })
 }

@@ -2,6 +2,7 @@
 package warn
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
@@ -42,4 +43,9 @@ func (w *List) Last() *model.Warning { return &w.All[len(w.All)-1] }
 func Describe(cfg model.Config, p *problem.Problem, values ...say.Text) say.Text {
 	do := lowerFirst(p.Step.On(cfg.Platform.Words).Do).With(values...)
 	return say.Detailf("%s", detailOf(p.Cause.With(values...), do, cfg.Advise(p.Step, values...).Command))
+}
+
+// IsAccepted reports whether accepted_warnings hides a warning. It never hides a recovery, because each one can lose other writes.
+func IsAccepted(accepted []string, name string) bool {
+	return name != model.WarnRecovered && slices.Contains(accepted, name)
 }

@@ -72,7 +72,7 @@ func hasReserved(p *know.Pass, id model.InstanceID) bool {
 // after the recovery. An instance that has returned can have a member of the new cluster. So an
 // operator must not terminate it.
 func StillAbandoned(p *know.Pass) []model.InstanceID {
-	r := Recovered(p)
+	r := recent(p)
 	if r == nil {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/lossreport"
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/internal/warn"
@@ -14,8 +15,7 @@ import (
 )
 
 // saveReport returns the next step to write the report about a recovery to etcd. It returns false
-// if the report is already there. The node's own warning disappears when the node is replaced, but
-// the report in etcd stays.
+// if the report is already there. The other nodes learn of the recovery from that report.
 func saveReport(p *know.Pass) (model.Verdict, bool) {
 	r := p.Record().Recovery
 	lacksReport := isComplete(r) && !slices.Contains(p.List.Replaced, r.Lost)
@@ -27,34 +27,61 @@ func saveReport(p *know.Pass) (model.Verdict, bool) {
 
 func isComplete(r *model.Recovery) bool { return r != nil && !r.Open() }
 
-// recoveredFor is how long a node warns after it has recovered the cluster. Some writes are
-// possibly missing, and operators then have to repeat them.
-const recoveredFor = 7 * 24 * time.Hour
-
-// Recovered returns this node's last recovery of a lost cluster, or nil if the node does not warn
-// about it any more. A final backup contains all writes, so after its restore, nothing is missing.
-func Recovered(p *know.Pass) *model.Recovery {
+// recent returns this node's last recovery, or nil if it is old. After the restore of a final backup, nothing is left to do.
+func recent(p *know.Pass) *model.Recovery {
 	r := p.Record().Recovery
-	if !isComplete(r) || r.Snapshot.Final || p.Now.Sub(r.Done) > recoveredFor {
+	if !isComplete(r) || r.Snapshot.Final || p.Now.Sub(r.Done) > lossreport.Recent {
 		return nil
 	}
 	return r
 }
 
-// RecoveredWarning warns that this node has replaced a cluster that had lost its quorum.
-func RecoveredWarning(p *know.Pass, w *warn.List) {
-	r := Recovered(p)
-	if r == nil {
-		return
+// Known returns the recoveries that this node knows, with the newest first. It also uses an old member list, so
+// that a failed read ends no warning.
+func Known(p *know.Pass) []model.KnownRecovery {
+	r := p.Record().Recovery
+	if !isComplete(r) || !isUnsaved(p, r) {
+		return lossreport.Judge(p.List.Reports, p.List.Cluster, p.Now)
 	}
+	own := lossreport.Parse(r.Lost, report(p, r).String())
+	if slices.Contains(p.List.AcceptedEarly, r.Lost) {
+		own.Accepted = own.Done
+	}
+	all := append(slices.Clone(p.List.Reports), own)
+	return lossreport.Judge(all, p.Record().Cluster, p.Now)
+}
+
+// isUnsaved reports whether etcd is known to lack the report. An agent that has restarted must first read etcd,
+// because it would otherwise page for an accepted recovery.
+func isUnsaved(p *know.Pass, r *model.Recovery) bool {
+	canKnow := p.List.Cluster == p.Record().Cluster || !r.Done.Before(p.View.Started)
+	return canKnow && !slices.Contains(p.List.Replaced, r.Lost)
+}
+
+// Recovered returns this node's own recovery if it is open, or nil.
+func Recovered(p *know.Pass, known []model.KnownRecovery) *model.Recovery {
+	r := p.Record().Recovery
+	if isComplete(r) && slices.ContainsFunc(known, func(k model.KnownRecovery) bool { return k.Open && k.Lost == r.Lost }) {
+		return r
+	}
+	return nil
+}
+
+// RecoveredWarning warns about each open recovery, and about the instances that this node's own one has abandoned.
+func RecoveredWarning(p *know.Pass, w *warn.List) {
 	// Until EC2 has shown an instance, it can be in the group of another cluster.
 	unseen := func(id model.InstanceID) bool {
 		return p.View.Instances.Value[id].State == "" && p.View.Instances.Err == ""
 	}
 	if ids := slices.DeleteFunc(StillAbandoned(p), unseen); len(ids) > 0 {
-		w.Add(problem.Abandoned, say.ID(r.Lost), say.Command(model.TerminateCommand(ids...)))
+		w.Add(problem.Abandoned, say.ID(recent(p).Lost), say.Command(model.TerminateCommand(ids...)))
 	}
-	w.AddAs(model.WarnRecovered, report(p, r), model.NextStep{})
+	for _, r := range Known(p) {
+		if r.Open {
+			w.AddAs(model.WarnRecovered, r.Cause, p.Config.Advise(problem.Recovered.Step))
+			w.Last().Detail = r.Text // the status cuts a long detail
+		}
+	}
 }
 
 // report describes a recovery. It names the lost instances, and the data that may be missing.
