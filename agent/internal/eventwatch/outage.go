@@ -1,0 +1,135 @@
+package eventwatch
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/internal/events"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+const (
+	// minOutage is longer than an election.
+	minOutage = 3 * time.Second
+	// blindAfter is much longer than the pause between two decisions. After it, the agent has missed something.
+	blindAfter = 30 * time.Second
+)
+
+// service follows whether the cluster serves this node.
+type service struct {
+	// since is when the last outage has ended, and lost is since when the cluster has not served.
+	since, lost time.Time
+	decided     time.Time
+	// reason is the present reason of an outage. The one that has lasted longest becomes the cause.
+	reason      model.Reason
+	reasonSince time.Time
+	longest     time.Duration
+}
+
+// ServesSince returns since when this agent has seen the cluster serve without an outage, or zero.
+func (r *Recorder) ServesSince() time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.service.since
+}
+
+func (r *Recorder) watchService(s model.Summary) {
+	now, m := r.v.Now, &r.state.Memory
+	if r.service.decided.IsZero() {
+		r.beginWithMachine()
+	} else if now.Sub(r.service.decided) > blindAfter {
+		r.service.since = time.Time{}
+	}
+	if r.service.decided = now; !s.State.Serves() {
+		r.withoutService(s)
+		return
+	}
+	r.service = service{since: cmp.Or(r.service.since, now), decided: now}
+	m.HasServed = m.Member != 0
+	if !m.Outage.Time.IsZero() && (r.hasLasted("service") || r.hasHeardVoters()) {
+		r.endOutage()
+	}
+}
+
+// beginWithMachine counts the reboot of the only voter as an outage. No agent could see it.
+func (r *Recorder) beginWithMachine() {
+	m, voters := &r.state.Memory, r.record().Voters
+	wasAlone := m.HasServed && len(voters) == 1 && voters[0].Member == m.Member
+	wasShutDown := r.before.Boot != r.v.Self.Boot && !r.before.Stopped.IsZero()
+	if wasAlone && wasShutDown && m.Outage.Time.IsZero() {
+		m.Outage = events.Beginning{Time: r.before.Stopped, Node: r.v.Self.Instance, Cause: events.Cause(model.Rebooting), Detail: "the machine of the only voter was down"}
+	}
+	if !m.Outage.Time.IsZero() {
+		r.service.longest = r.v.Now.Sub(m.Outage.Time)
+	}
+}
+
+func (r *Recorder) withoutService(s model.Summary) {
+	now, m, rec := r.v.Now, &r.state.Memory, r.record()
+	if r.service.lost = cmp.Or(r.service.lost, now); s.Reason != r.service.reason || r.service.reasonSince.IsZero() {
+		r.service.reason, r.service.reasonSince = s.Reason, now
+	}
+	if now.Sub(r.service.lost) < minOutage && !rec.Recovery.Open() {
+		return
+	}
+	if !r.service.since.IsZero() && !m.Outage.Time.IsZero() { // the last outage still waits for the other nodes
+		r.endOutage()
+	}
+	r.service.since = time.Time{}
+	cause, detail, lasted := events.Cause(s.Reason), s.Cause, now.Sub(r.service.reasonSince)
+	switch {
+	case rec.Recovery.Open() && (m.HasServed || rec.Recovery.WithoutSurvivor()):
+		cause, detail, lasted = events.Cause(model.QuorumLost), "too many voters were lost"+rec.Recovery.WithoutText(), now.Sub(time.Time{})
+	case s.State != model.ClusterDown || !m.HasServed || lasted < r.service.longest:
+		return
+	}
+	if r.service.longest = lasted; cause == m.Outage.Cause && !m.Outage.Time.IsZero() {
+		return
+	}
+	m.Outage = events.Beginning{Time: cmp.Or(m.Outage.Time, r.service.lost), Node: r.v.Self.Instance, Cause: cause, Detail: detail}
+	if !m.HasServed {
+		m.Outage.Time = r.lastSignOfLife(rec.Recovery.Snapshot)
+		m.Outage.Detail = "no member was left to see it begin, so this is the last time at which etcd is known to have served"
+	}
+}
+
+// lastSignOfLife returns the time of the last write or event of a cluster whose members are all gone.
+func (r *Recorder) lastSignOfLife(backup model.StoredSnapshot) time.Time {
+	last := backup.Until()
+	for _, e := range r.state.Events {
+		if e.Outcome == events.Done && !r.isOwn(e) {
+			last = model.LastOf(last, e.Ended)
+		}
+	}
+	return model.FirstOf(last, r.service.lost)
+}
+
+// hasHeardVoters reports whether the agent of each other voter has responded since the end of the outage.
+func (r *Recorder) hasHeardVoters() bool {
+	return !slices.ContainsFunc(r.record().Voters, func(voter model.Voter) bool {
+		return voter.Instance != r.v.Self.Instance && !r.v.Peers[voter.Instance].At.After(r.service.since)
+	})
+}
+
+// endOutage records the time in which the cluster has served no node. During the rest, only this one was cut off.
+func (r *Recorder) endOutage() {
+	b, back := r.state.Memory.Outage, r.service.since
+	r.state.Memory.Outage = events.Beginning{}
+	end, outcome, result := back, events.Done, ""
+	for _, p := range r.v.Peers {
+		switch since := p.Value.ServesSince; {
+		case !p.At.After(back):
+		case !since.IsZero():
+			end = model.FirstOf(end, since.Add(-p.Value.Clock.Value.Ahead))
+		case p.Value.Opinion.State.Serves():
+			outcome, result = events.UnknownOutcome, "an agent of an earlier release cannot say whether etcd has served it"
+		}
+	}
+	if end.Sub(b.Time) >= minOutage || end.Equal(back) {
+		r.add(ended(newEvent(events.Outage, b), end, outcome, result))
+	}
+	if from := model.LastOf(end, b.Time); back.Sub(from) >= reportWithin {
+		r.add(ended(r.own(events.Disconnection, from, events.UnknownCause, "the node reached no quorum, while etcd served the others"), back, events.Done, ""))
+	}
+}

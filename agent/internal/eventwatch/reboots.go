@@ -1,0 +1,131 @@
+package eventwatch
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/internal/events"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// This file has the reboots, their pauses, and an operator's hold on the lock. The lock has their times and causes, so
+// each node reports the same event, also for a node that has gone down before it could.
+
+func (r *Recorder) watchReboots() {
+	if r.v.Lock.Known() {
+		for _, h := range r.v.Lock.Value.Holders {
+			concernsNode := r.role != model.RoleWorker || h.Instance == r.v.Self.Instance
+			if e := slotEvent(h); e.ID != "" && h.Phase == model.InProgress && concernsNode {
+				r.addOnce(e)
+			}
+		}
+		if p := r.v.Lock.Value.Pause; p.Active(r.v.Now) && p.Since.Unix() > 0 {
+			r.addOnce(newEvent(events.Pause, events.Beginning{Time: p.Since, Node: p.Instance, Cause: events.Operator, Detail: p.Why}))
+		}
+	}
+	if m := &r.state.Memory; m.Boot != r.v.Self.Boot && (r.v.Lock.Known() || r.hasLasted("boot")) {
+		r.reportBoot(m.Boot)
+		m.Boot = r.v.Self.Boot
+	}
+}
+
+// slotEvent returns zero for a slot whose holder reports the event itself.
+func slotEvent(h model.Holder) events.Event {
+	b := events.Beginning{Time: h.Since, Node: h.Instance, Member: h.Member, Boot: h.Boot, Cause: events.Operator, Detail: h.Why}
+	switch {
+	case h.Since.Unix() <= 0:
+	case h.Reason == model.LockForReboot:
+		b.Cause, b.Detail = causeOfReboot(h.Why)
+		return newEvent(events.Reboot, b)
+	case h.Reason == model.LockForFleetLock: // the client's id would allow each reader to release the lock
+		b.Cause = events.FleetLock
+		return newEvent(events.Reboot, b)
+	case h.Reason == model.LockForOperator:
+		return newEvent(events.Lock, b)
+	}
+	return events.Event{}
+}
+
+func causeOfReboot(why string) (events.Cause, string) {
+	if source, reason, _ := strings.Cut(why, ": "); source == model.RebootByOperator {
+		return events.Operator, reason
+	}
+	return events.Update, why
+}
+
+// beginReboot is for a reboot without a slot of its own, which happens while an operator holds the lock.
+func (r *Recorder) beginReboot(act model.Reboot) {
+	if _, known := r.ownRunning(events.Reboot); !known {
+		cause, detail := causeOfReboot(act.Why)
+		e := r.own(events.Reboot, r.v.Now, cause, detail)
+		e.Boot = r.v.Self.Boot
+		r.add(e)
+	}
+}
+
+// reportBoot records a reboot that quorumd has not begun.
+func (r *Recorder) reportBoot(oldBoot string) {
+	if slices.ContainsFunc(r.state.Events, func(e events.Event) bool {
+		return e.Kind == events.Reboot && e.Boot == oldBoot && r.isOwn(e) && e.Outcome != events.Canceled
+	}) {
+		return
+	}
+	e := r.own(events.Reboot, cmp.Or(r.before.Stopped, r.v.Started), events.UnknownCause, "the machine was shut down without the lock")
+	if lock, held := r.ownRunning(events.Lock); held {
+		e.Cause, e.Detail = events.Operator, lock.Detail
+	} else if r.before.Stopped.IsZero() {
+		e.Detail = "the agent saw no shutdown, as after a crash or a power cut; this is the time of its return"
+	}
+	e.Boot = oldBoot
+	r.end(e, events.Done, runs(r.v.Self.OS))
+}
+
+func runs(system string) string {
+	if system == "" {
+		return ""
+	}
+	return "now runs " + system
+}
+
+// slotOf returns zero if a node holds no slot.
+func (r *Recorder) slotOf(node model.InstanceID) model.Holder {
+	for _, h := range r.v.Lock.Value.Holders {
+		if h.Instance == node {
+			return h
+		}
+	}
+	return model.Holder{}
+}
+
+func (r *Recorder) outcomeUnderLock(e events.Event) (events.Outcome, string) {
+	slot, peer := r.slotOf(e.Node), r.v.Peers[e.Node]
+	boot, system, responds := peer.Value.Boot, peer.Value.OS, peer.Known()
+	if r.isOwn(e) {
+		boot, system, responds = r.v.Self.Boot, r.v.Self.OS, true
+	}
+	switch {
+	case !r.v.Lock.Known() || slotEvent(slot).ID == e.ID:
+	case e.Kind == events.Lock:
+		return events.Done, ""
+	case responds && boot != e.Boot:
+		return events.Done, runs(system)
+	case responds && slot.Reason != model.LockForOperator:
+		return events.Canceled, "the machine has not rebooted"
+	case r.isNodeGone(e.Node):
+		return events.UnknownOutcome, "the node is gone"
+	}
+	return events.Running, ""
+}
+
+func (r *Recorder) outcomeOfPause(e events.Event) (events.Outcome, string) {
+	var since time.Time
+	if p := r.v.Lock.Value.Pause; p.Active(r.v.Now) {
+		since = events.Moment(p.Since)
+	}
+	if !r.v.Lock.Known() || since.Equal(e.Time) {
+		return events.Running, ""
+	}
+	return events.Done, ""
+}

@@ -1,0 +1,255 @@
+// Package eventwatch turns an agent's decisions and actions into events. It has no I/O except the log, so the
+// agent's loop never waits for it. Package eventsync stores the events.
+//
+// The node that acts reports an event, because only it knows the cause. The other nodes report what is still missing
+// after a while: the work of an operator or of an earlier release, and the end of a node that is gone.
+package eventwatch
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/internal/events"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// reportWithin is the time in which the report of another node arrives. An idle agent reads etcd every 5 seconds.
+const reportWithin = 15 * time.Second
+
+// Memory is what a node saves, so that it recognizes a change across a restart of its agent.
+type Memory struct {
+	// Since is when this node began to record. It does not log what had ended before.
+	Since time.Time `json:"since"`
+	Boot  string    `json:"boot"`
+	// Member and Cluster are this node's last ids. They stay after it has left.
+	Member  model.MemberID  `json:"member,omitzero"`
+	Cluster model.ClusterID `json:"cluster,omitzero"`
+	// HasServed reports whether this node has ever seen its cluster serve.
+	HasServed bool `json:"has_served,omitempty"`
+	// Stopped is when the last agent has stopped. It is zero after a crash.
+	Stopped time.Time `json:"stopped,omitzero"`
+	// Outage is zero unless the cluster does not serve this node.
+	Outage events.Beginning `json:"outage,omitzero"`
+}
+
+// State is what must be stored, and whether etcd can take it.
+type State struct {
+	Events events.List
+	Memory Memory
+	Etcd   Etcd
+}
+
+// Etcd is what the agent's last decision knew about the events in etcd.
+type Etcd struct {
+	// Cluster is 0 while no member of this node's cluster responds.
+	Cluster  model.ClusterID
+	Revision int64
+	MayWrite bool
+}
+
+// Recorder has the events that one node knows. It is safe for concurrent use.
+type Recorder struct {
+	log  *slog.Logger
+	role model.Role
+
+	mu      sync.Mutex
+	state   State
+	running events.List
+	changed chan struct{}
+
+	// v is the view of the last decision, and before is the memory of the last agent.
+	v       *model.View
+	before  Memory
+	waits   map[string]wait
+	members memberHistory
+	service service
+	work    work
+}
+
+// New continues with what the last agent has saved, which can be nothing.
+func New(role model.Role, saved events.List, m Memory, log *slog.Logger) *Recorder {
+	r := &Recorder{log: log, role: role, before: m, changed: make(chan struct{}), waits: map[string]wait{}}
+	r.state.Memory, r.state.Memory.Stopped = m, time.Time{}
+	r.setEvents(saved)
+	return r
+}
+
+// State also returns a channel that is closed at the next change.
+func (r *Recorder) State() (State, <-chan struct{}) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.state, r.changed
+}
+
+// Shown returns the events with the present outage. That one is not shared before its end, because this node can be
+// the only one without a connection.
+func (s State) Shown() events.List {
+	if s.Memory.Outage.Time.IsZero() {
+		return s.Events
+	}
+	e := newEvent(events.Outage, s.Memory.Outage)
+	e.Result = "this is the view of one node"
+	return s.Events.With(e)
+}
+
+// Learn adds the events from another place.
+func (r *Recorder) Learn(others events.List) { r.update(func() { r.add(others...) }) }
+
+// Decided records what a decision shows, and the beginning of its action. The view must not change afterwards.
+func (r *Recorder) Decided(v *model.View, d *model.Decision) {
+	r.update(func() {
+		if r.v = v; r.state.Memory.Since.IsZero() {
+			r.begin()
+		}
+		r.watchReboots()
+		if r.role != model.RoleWorker {
+			r.watchOwnMember()
+			r.watchOtherMembers()
+			r.watchElection()
+			r.watchData()
+			r.watchService(d.Summary)
+		}
+		r.beginAction(d)
+		for _, e := range r.running {
+			r.watchEnd(e, d)
+		}
+		r.state.Etcd = r.etcd(d.Summary)
+		maps.DeleteFunc(r.waits, func(_ string, w wait) bool { return w.view != v })
+	})
+}
+
+// begin takes the present for the past, because nothing says when it came about.
+func (r *Recorder) begin() {
+	rec := r.record()
+	r.state.Memory = Memory{Since: events.Moment(r.v.Now), Boot: r.v.Self.Boot, Member: rec.Member, Cluster: rec.Cluster}
+}
+
+func (r *Recorder) update(change func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	old := r.state
+	change()
+	if old.Memory != r.state.Memory || old.Etcd != r.state.Etcd {
+		r.notify()
+	}
+}
+
+func (r *Recorder) notify() {
+	close(r.changed)
+	r.changed = make(chan struct{})
+}
+
+// etcd allows no write to a cluster that this node has not joined, that has an alarm, or that awaits a restore.
+func (r *Recorder) etcd(s model.Summary) Etcd {
+	list := &r.v.Members.Value
+	if !r.v.Members.Known() || list.Cluster != r.state.Memory.Cluster && r.role != model.RoleWorker {
+		return Etcd{}
+	}
+	if r.role == model.RoleWorker { // there can be thousands, so they read only when an operator asks
+		return Etcd{Cluster: list.Cluster}
+	}
+	awaitsRestore := slices.ContainsFunc(r.v.Breaks, func(b model.Break) bool { return !b.Settled })
+	return Etcd{Cluster: list.Cluster, Revision: list.EventsRevision, MayWrite: s.State != model.ClusterDown && !awaitsRestore}
+}
+
+// add logs each event when this node first learns that it has ended.
+func (r *Recorder) add(news ...events.Event) {
+	old, all := r.state.Events, r.state.Events.With(news...)
+	if slices.Equal(old, all) {
+		return
+	}
+	r.setEvents(all)
+	r.notify()
+	since := r.state.Memory.Since
+	for _, e := range all {
+		if e.IsRunning() || since.IsZero() || e.Ended.Before(since) {
+			continue
+		}
+		if was, known := old.Find(e); !known || was.IsRunning() {
+			r.logEvent(e)
+		}
+	}
+}
+
+func (r *Recorder) setEvents(all events.List) {
+	r.state.Events = all
+	r.running = slices.DeleteFunc(slices.Clone(all), func(e events.Event) bool { return !e.IsRunning() })
+}
+
+func (r *Recorder) logEvent(e events.Event) {
+	level := slog.LevelInfo
+	if e.IsTrouble() {
+		level = slog.LevelWarn
+	}
+	r.log.Log(context.Background(), level, "event", "event", e.Kind, "node", e.Subject(), "cause", e.Cause, "outcome", e.Outcome,
+		"began", e.Time.Format(time.RFC3339), "seconds", e.Took(e.Ended).Seconds(), "detail", e.Details(), "event_id", e.ID)
+}
+
+// addOnce is for an event that each decision shows again.
+func (r *Recorder) addOnce(e events.Event) {
+	if r.isNew(e.ID) {
+		r.add(e)
+	}
+}
+
+// isNew reports whether the last decision lacked a condition that this one has.
+func (r *Recorder) isNew(condition string) bool {
+	_, known := r.waits[condition]
+	r.hasLasted(condition)
+	return !known
+}
+
+type wait struct {
+	since time.Time
+	view  *model.View // the last one with the condition
+}
+
+// hasLasted reports whether each decision has had a condition for so long that no other report is on its way.
+func (r *Recorder) hasLasted(condition string) bool {
+	since := model.FirstOf(r.waits[condition].since, r.v.Now)
+	r.waits[condition] = wait{since, r.v}
+	return r.v.Now.Sub(since) >= reportWithin
+}
+
+// own returns an event of this node.
+func (r *Recorder) own(kind events.Kind, at time.Time, cause events.Cause, detail string) events.Event {
+	return newEvent(kind, events.Beginning{Time: at, Node: r.v.Self.Instance, Member: r.state.Memory.Member, Cause: cause, Detail: detail})
+}
+
+func newEvent(kind events.Kind, b events.Beginning) events.Event {
+	return events.Event{ID: events.NewID(kind, string(b.Node), strconv.FormatInt(b.Time.UnixMilli(), 10)), Kind: kind, Beginning: b}
+}
+
+// ownRunning finds this node's running event of a kind.
+func (r *Recorder) ownRunning(kind events.Kind) (events.Event, bool) {
+	for _, e := range r.running {
+		if e.Kind == kind && r.isOwn(e) {
+			return e, true
+		}
+	}
+	return events.Event{}, false
+}
+
+func (r *Recorder) isOwn(e events.Event) bool { return e.Node == r.v.Self.Instance }
+
+func (r *Recorder) end(e events.Event, outcome events.Outcome, result string) {
+	r.add(ended(e, r.v.Now, outcome, result))
+}
+
+func ended(e events.Event, at time.Time, outcome events.Outcome, result string) events.Event {
+	e.End = events.End{Ended: at, Outcome: outcome, Result: result}
+	return e
+}
+
+// record returns an empty record instead of one that was copied from another instance.
+func (r *Recorder) record() *model.Record {
+	if r.v.Record.Instance != r.v.Self.Instance {
+		return &model.Record{}
+	}
+	return &r.v.Record
+}
