@@ -65,7 +65,7 @@ func (c *Client) readRoster(ctx context.Context, e *endpoint) (roster, error) {
 	// list came first, it could still contain a member whose keys are already deleted.
 	keys, err := e.cl.Txn(ctx).Then(clientv3.OpGet(c.joinPrefix(), clientv3.WithPrefix()), clientv3.OpGet(c.linkPrefix(), clientv3.WithPrefix()),
 		clientv3.OpGet(c.reportPrefix(), clientv3.WithPrefix()), c.getCertificates(),
-		clientv3.OpGet(c.removalPrefix(), clientv3.WithPrefix())).Commit()
+		clientv3.OpGet(c.removalPrefix(), clientv3.WithPrefix()), clientv3.OpGet(c.eventsChanged())).Commit()
 	if err != nil {
 		return roster{}, err
 	}
@@ -102,6 +102,7 @@ func (c *Client) readRoster(ctx context.Context, e *endpoint) (roster, error) {
 		})
 	}
 	sortMembers(r.Members)
+	r.EventsRevision = lastChange(keys.Responses[len(keys.Responses)-1].GetResponseRange().GetKvs())
 	c.addJoins(&r, joins)
 	c.addLinks(&r, links)
 	r.Certificates = c.parseCertificates(keys.Responses[3].GetResponseRange().GetKvs())

@@ -1,0 +1,128 @@
+package eventsync
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/durable"
+	"github.com/quorumd/quorumd/agent/internal/events"
+	"github.com/quorumd/quorumd/agent/internal/eventwatch"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/agent/smallfile"
+)
+
+// These files are in state_dir. They do not go through record.Store, whose lock would let an action wait for them.
+const (
+	eventsFile  = "events.jsonl"
+	nodeFile    = "events-node.json"
+	nodeVersion = 1
+)
+
+// savedNode is the content of nodeFile.
+type savedNode struct {
+	Version int              `json:"version"`
+	Name    string           `json:"cluster_name"`
+	Node    model.InstanceID `json:"node"`
+	eventwatch.Memory
+}
+
+// disk has what the two files contain.
+type disk struct {
+	dir  string
+	file events.File
+	node savedNode
+	// foreign is set until this node has written the file of events.
+	foreign bool
+}
+
+func readDisk(dir string) (*disk, error) {
+	d, path := &disk{dir: dir}, filepath.Join(dir, eventsFile)
+	if data, err := smallfile.Read(filepath.Join(dir, nodeFile), smallfile.MaxState); err != nil || json.Unmarshal(data, &d.node) != nil || d.node.Version != nodeVersion {
+		d.node = savedNode{} // the node then misses only what has happened since its last agent
+	}
+	data, err := smallfile.Read(path, events.MaxFile)
+	d.file = events.ParseFile(path, data)
+	return d, err
+}
+
+// openDisk ignores what an image has brought along from another cluster or node.
+func openDisk(dir string, self model.Self) *disk {
+	d, err := readDisk(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		d.file.Skipped = []string{"the saved events are skipped: " + err.Error()}
+	}
+	if d.node.Name != self.ClusterName && d.node.Name != "" {
+		d.file = events.File{}
+	}
+	if d.node.Name != self.ClusterName || d.node.Node != self.Instance {
+		d.node = savedNode{Version: nodeVersion, Name: self.ClusterName, Node: self.Instance}
+		d.foreign = true
+	}
+	return d
+}
+
+// Saved returns the events in state_dir, and messages about the skipped ones. It needs no agent.
+func Saved(stateDir string) (events.List, []string, error) {
+	d, err := readDisk(stateDir)
+	return eventwatch.State{Events: d.file.Events, Memory: d.node.Memory}.Shown(), d.file.Skipped[:min(len(d.file.Skipped), maxSkipped)], err
+}
+
+// withDisk also saves the time at which the agent's context has ended.
+func (k *Keeper) withDisk(agent context.Context) exchange {
+	var checked model.ClusterID
+	return func(_ context.Context, s eventwatch.State) error {
+		if s.Etcd.Cluster != checked && s.Etcd.Cluster != 0 {
+			checked = s.Etcd.Cluster
+			k.findRestore(checked)
+		}
+		if agent.Err() != nil {
+			s.Memory.Stopped = events.Moment(time.Now())
+		}
+		return k.disk.save(s)
+	}
+}
+
+func (d *disk) save(s eventwatch.State) error {
+	file, node := d.file, d.node
+	file.Events, node.Memory = s.Events, s.Memory
+	if d.foreign || !slices.Equal(file.Events, d.file.Events) {
+		data, err := file.Bytes()
+		if err == nil {
+			err = durable.WriteFile(filepath.Join(d.dir, eventsFile), data, 0o600)
+		}
+		if err != nil {
+			return err
+		}
+		d.file, d.foreign = file, false
+	}
+	if node == d.node {
+		return nil
+	}
+	data, err := json.MarshalIndent(node, "", "  ")
+	if err == nil {
+		err = durable.WriteFile(filepath.Join(d.dir, nodeFile), data, 0o600)
+	}
+	if err == nil {
+		d.node = node
+	}
+	return err
+}
+
+// findRestore reports the work of quorumd restore, which runs without the agent.
+func (k *Keeper) findRestore(serving model.ClusterID) {
+	saved, _ := record.Store{Dir: k.StateDir}.LoadRestore() // the agent does not start with a damaged file
+	switch {
+	case saved.Cluster != serving:
+	case k.HasOwner:
+		k.Recorder.Restored(serving, saved.Since, saved.Command, false)
+	case saved.Data != nil:
+		k.Recorder.Restored(serving, saved.Since, fmt.Sprintf("the data of revision %d, from %s", saved.Data.Revision, saved.Data.Selection), true)
+	}
+}
