@@ -318,6 +318,7 @@ func (a *Agent) finish(e endedAction) {
 		a.facts.logSource("lock", nil)
 	}
 	a.observe(now)
+	a.opts.Events.Acted(e.action, end, e.err)
 	result := "ok"
 	if e.err != nil {
 		result = "failed"

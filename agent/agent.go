@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quorumd/quorumd/agent/core"
+	"github.com/quorumd/quorumd/agent/internal/eventwatch"
 	"github.com/quorumd/quorumd/agent/internal/vitals"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy"
@@ -38,6 +39,8 @@ type Options struct {
 	Log     *slog.Logger
 	// Metrics registers the agent's metrics. Default: a new registry.
 	Metrics prometheus.Registerer
+	// Events gets each decision and the end of each action. Default: a recorder whose events are not stored.
+	Events *eventwatch.Recorder
 	// Origin aligns the regular polls: each one begins a multiple of its interval after this time.
 	// Default: the time of New.
 	Origin time.Time
@@ -81,8 +84,6 @@ type Agent struct {
 	status  *throttle                             // sends the status that systemd shows
 	// outgrown counts the entries that this process has requested for [model.OutgrowLog].
 	outgrown atomic.Int64
-	// history has the events that the status page shows.
-	history history
 
 	// Only the loop's goroutine uses the following fields.
 	seq       uint64                  // number of decisions so far
@@ -102,6 +103,9 @@ func New(opts Options, deps Deps) *Agent {
 	}
 	if opts.Metrics == nil {
 		opts.Metrics = prometheus.NewRegistry()
+	}
+	if opts.Events == nil {
+		opts.Events = eventwatch.New(opts.Policy.Role, nil, eventwatch.Memory{}, opts.Log)
 	}
 	if opts.Poll <= 0 {
 		opts.Poll = time.Second
@@ -274,10 +278,10 @@ func (a *Agent) runPass(ctx context.Context) time.Time {
 	a.seq++
 	// Publish the decision before acting on it.
 	p := &Pass{Seq: a.seq, At: began, View: v, Decision: d}
+	a.opts.Events.Decided(&p.View, &p.Decision)
 	a.published.Store(p)
 	a.avoidWrongMembers(p)
 	a.review.notice(d.Evidence)
-	a.history.addChanges(p)
 	changed := a.logChanges(p, w.Changed)
 	took := a.now().Sub(began)
 	if d.Action != nil {

@@ -105,6 +105,9 @@
 //	agent/internal/problem           one declaration for each situation and warning: its words, step and explanation
 //	agent/internal/warn              makes warnings from their declarations
 //	agent/internal/say               a sentence as data: merges, shortens and prints it
+//	agent/internal/events            an event of the cluster, and how two lists of them are merged
+//	agent/internal/eventwatch        turns decisions and actions into events, and logs each one
+//	agent/internal/eventsync         keeps the events on the disk, in etcd and in the backup store
 //	agent/page                       the status page
 //	agent/explain                    the text of each reason and alert, and the list of all explanations
 //	agent/doctor                     the checks of quorumd doctor

@@ -84,14 +84,8 @@ func TestLostQuorumLog(t *testing.T) {
 		if n := log.count(`level=INFO msg="cluster ok"`); n != 1 {
 			t.Errorf("the log has %d lines that the cluster is ok, want 1:\n%s", n, strings.Join(log.lines(), "\n"))
 		}
-		var states []model.ClusterState
-		for _, e := range a.Timeline() {
-			if e.State != "" {
-				states = append(states, e.State)
-			}
-		}
-		if len(states) < 3 || states[len(states)-1] != model.ClusterOK || states[len(states)-2] != model.ClusterDown {
-			t.Errorf("the timeline has the states %v, want down and then ok at the end", states)
+		if all := a.Timeline(); len(all) != 1 || all[0].State != model.ClusterDown || log.count("event=outage") != 1 {
+			t.Errorf("the timeline has %v, want one outage, with one line in the log:\n%s", all, strings.Join(log.lines(), "\n"))
 		}
 	})
 }
@@ -150,44 +144,5 @@ func TestProbeLog(t *testing.T) {
 		if n := log.count("level=WARN"); n != c.want {
 			t.Errorf("%s: the log has %d warnings, want %d:\n%s", c.name, n, c.want, strings.Join(log.lines(), "\n"))
 		}
-	}
-}
-
-func TestHistory(t *testing.T) {
-	at := time.Unix(100, 0)
-	member := func(id model.MemberID, name string, learner bool) model.Member {
-		return model.Member{ID: id, Name: name, Learner: learner}
-	}
-	pass := func(state model.ClusterState, leader model.MemberID, holders []model.Holder, members ...model.Member) *Pass {
-		p := &Pass{At: at, Decision: model.Decision{Summary: model.Summary{State: state, Since: at.Add(-stateShownAfter), Cause: "text"}}}
-		p.View.Members = model.Observed(model.MemberList{Cluster: 7, Members: members}, at)
-		p.View.Lock = model.Observed(model.Lock{Holders: holders}, at)
-		p.View.Health = map[model.MemberID]model.Fact[model.Health]{leader: model.Observed(model.Health{Leader: leader, Serves: true}, at)}
-		return p
-	}
-	a, b, c := member(1, "i-a", false), member(2, "i-b", false), member(3, "i-c", true)
-	lock := []model.Holder{{Instance: "i-a", Reason: model.LockForLeave}}
-	var h history
-	for _, p := range []*Pass{
-		pass(model.ClusterUnknown, 1, nil, a, b),
-		pass(model.ClusterUnknown, 1, nil, a, b, c),
-		pass(model.ClusterUnknown, 1, lock, a, b, member(3, "i-c", false)),
-		pass(model.ClusterUnknown, 2, nil, b, member(3, "i-c", false)),
-		pass(model.ClusterDown, 2, nil, b, member(3, "i-c", false)),
-	} {
-		h.addChanges(p)
-	}
-	recovered := pass(model.ClusterDown, 4, nil, member(4, "i-b", false))
-	recovered.View.Members.Value.Cluster = 8
-	h.addChanges(recovered)
-	var got []string
-	for _, e := range h.events {
-		got = append(got, strings.TrimSpace(string(e.State)+" "+e.Text))
-	}
-	want := []string{"unknown text", "i-c joins as a learner", "i-c is a voter", "i-a holds the lock (leaving)",
-		"i-a has left the cluster", "i-b is the leader", "i-a has released the lock", "down etcd accepts no writes: text",
-		"cluster 8 replaces cluster 7"}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("timeline (-want +got):\n%s", diff)
 	}
 }

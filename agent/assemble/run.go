@@ -21,6 +21,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/breakwatch"
 	"github.com/quorumd/quorumd/agent/internal/cachange"
 	"github.com/quorumd/quorumd/agent/internal/etcdunit"
+	"github.com/quorumd/quorumd/agent/internal/eventsync"
 	"github.com/quorumd/quorumd/agent/issuer"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
@@ -101,6 +102,7 @@ type node struct {
 	etcd    atomic.Pointer[etcd.Client]
 	backups atomic.Pointer[backupjobs.Backups]
 	breaks  atomic.Pointer[breakwatch.Watch]
+	events  atomic.Pointer[eventsync.Keeper]
 	// ca is also nil if the agents issue no certificates.
 	ca atomic.Pointer[cachange.Observer]
 }
@@ -235,9 +237,12 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 	if p.unit != nil {
 		crashes = p.unit.KeepCrashes()
 	}
+	recorder, stopEvents := n.keepEvents(self, p)
+	defer stopEvents()
 	loop := agent.New(agent.Options{
 		Self: self, Policy: n.cfg.Policy(), Poll: n.cfg.Lifecycle.PollInterval, Endpoints: n.cfg.Etcd.Endpoints,
 		ClientURL: n.cfg.Etcd.ClientURL, Watchdog: watchdog, Record: rec, Crashes: crashes, Log: n.log, Metrics: n.registry, Origin: n.started,
+		Events: recorder,
 	}, all)
 	n.watchBreaks(ctx, g, loop, self, p)
 	n.loop.Store(loop)
@@ -319,6 +324,9 @@ func (n *node) statusBy(convert func(model.View, model.Decision, peer.Identity) 
 	}
 	s := convert(p.View, p.Decision, peer.Identity{Sequence: p.Seq, Quorumd: n.build.Version, Platform: n.cfg.Platform.Kind,
 		AgentURL: n.cfg.AgentURL})
+	if k := n.events.Load(); k != nil {
+		s.ServesSince = k.Recorder.ServesSince().UTC()
+	}
 	if o := n.ca.Load(); o != nil {
 		s.SetCAAnswer(o.Issuer.StoreAnswer())
 	}

@@ -42,6 +42,7 @@ type Agent struct {
 	Waiting func() string
 	Submit  Submit
 	Locks   ReadLocks
+	Events  ReadEvents
 	Backup  MakeBackup
 	Defrags RequestDefrags
 
@@ -117,6 +118,7 @@ func NewServer(a Agent) *http.Server {
 	mux.HandleFunc("GET /v1/ca", func(w http.ResponseWriter, r *http.Request) { serveCA(w, r, a.CA) })
 	mux.HandleFunc("POST /v1/ca/end", func(w http.ResponseWriter, r *http.Request) { serveEndOldCA(w, r, a.CA) })
 	mux.HandleFunc("GET /v1/locks", func(w http.ResponseWriter, r *http.Request) { serveLocks(w, r, a.Locks) })
+	mux.HandleFunc("GET /v1/events", func(w http.ResponseWriter, r *http.Request) { serveEvents(w, r, a.Events) })
 	mux.HandleFunc("GET /v1/quiet-warnings", func(w http.ResponseWriter, _ *http.Request) { serveQuietWarnings(w, a.QuietWarnings) })
 	return &http.Server{
 		Handler:           mux,

@@ -12,7 +12,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		root.AddCommand(commands...)
 	}
 	const look, setUp = "Look at the cluster", "Set up"
-	group(look, a.statusCommand(), a.healthCommand(), a.topCommand(), a.doctorCommand(), a.explainCommand(), a.docsCommand(), a.verifyCommand(), a.configCommand(), a.versionCommand())
+	group(look, a.statusCommand(), a.healthCommand(), a.eventsCommand(), a.topCommand(), a.doctorCommand(), a.explainCommand(), a.docsCommand(), a.verifyCommand(), a.configCommand(), a.versionCommand())
 	group("Maintain it", a.backupCommand(), a.defragCommand(), a.rebootCommand(), a.lockCommand(), a.pauseCommand(), a.resumeCommand(),
 		a.refusedWithOwner(a.restartCommand()), a.cancelCommand(), a.refusedWithOwner(a.removeCommand()), a.certificateCommand(), a.caCommand())
 	repair := func(cmd *cobra.Command) *cobra.Command {

@@ -37,8 +37,8 @@ func electionSuites() []suite {
 	}
 	return slices.Concat(planSuites(), []suite{
 		with("etcd without a leader", processhosts.Security{},
-			scenario{name: "all members paused", within: 2 * time.Minute, run: ofThree(pauseMembers(3, 3))},
-			scenario{name: "one member paused while the others have a leader", within: 2 * time.Minute, run: ofThree(onePaused)},
+			scenario{name: "all members paused", within: 2 * time.Minute, run: ofThree(pauseMembers(3, 3)), records: []string{"election no-leader done", "outage [A-Za-z]+ done"}},
+			scenario{name: "one member paused while the others have a leader", within: 2 * time.Minute, run: ofThree(onePaused), records: []string{"repair unresponsive done"}},
 			scenario{name: "an agent reports false data", within: 2 * time.Minute, run: ofThree(falseStatus)},
 			scenario{name: "a majority of the members paused, and one agent sends invalid data", within: 2 * time.Minute, run: ofThree(garbage)}),
 		with("etcd without a leader, mutual TLS", processhosts.Security{Clients: true, ClientCerts: true, Peers: true},

@@ -34,6 +34,8 @@ type scenario struct {
 	run    func(*world) error // causes the faults
 	// warns has the reasons for which this scenario makes a healthy cluster ask for an operator. Any other is a false alarm.
 	warns []model.Reason
+	// records are the events that the cluster must remember afterwards, see awaitRecorded.
+	records []string
 }
 
 // plannedGap is how long the application may wait for a write during a planned change, for example

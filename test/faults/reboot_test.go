@@ -20,7 +20,7 @@ import (
 func rebootSuites() []suite {
 	return []suite{
 		{name: "reboots", core: true, scenarios: []scenario{
-			{name: "the leader terminated while another node reboots", within: 2 * time.Minute, run: leaderDuringReboot},
+			{name: "the leader terminated while another node reboots", within: 2 * time.Minute, run: leaderDuringReboot, records: []string{"reboot update done", "leave termination done"}},
 			{name: "a node requires a reboot while the leader's node leaves", within: 2 * time.Minute, run: rebootDuringLeave},
 			{name: "etcd killed on a node that holds the lock", within: 2 * time.Minute, run: quorumLostDuringReboot},
 			{name: "a pre-reboot script fails", within: 2 * time.Minute, run: failingScript, warns: []model.Reason{model.ScriptFailed}},

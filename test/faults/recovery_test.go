@@ -33,12 +33,12 @@ func recoverySuites() []suite {
 				ids, _ := w.followers()
 				return w.loseQuorum(ids...)
 			}},
-			{name: "two of three machines, a follower remains", within: 3 * time.Minute, run: followerSurvives},
+			{name: "two of three machines, a follower remains", within: 3 * time.Minute, run: followerSurvives, records: []string{"recovery quorum-lost done", "outage QuorumLost done"}},
 			{name: "both recoveries accepted", within: time.Minute, run: acceptRecoveries},
 			{name: "two of three machines powered off and abandoned, then powered on", within: 3 * time.Minute, run: abandonTwo},
 		}},
 		{name: "all machines terminated at the same time", core: true, cfg: both(withAuth, backupsInS3), scenarios: []scenario{
-			{name: "all three machines, then the newest backup restored", within: 3 * time.Minute, run: allFromBackup},
+			{name: "all three machines, then the newest backup restored", within: 3 * time.Minute, run: allFromBackup, records: []string{"recovery all-members-lost done", "outage QuorumLost done"}},
 		}},
 		{name: "a majority of five machines terminated at the same time", cfg: ofEtcd("3.5"), scenarios: []scenario{
 			{name: "three of five machines", within: 4 * time.Minute, run: threeOfFive},

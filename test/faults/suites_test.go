@@ -25,10 +25,10 @@ func suites() []suite {
 		{name: "commands", core: true, scenarios: []scenario{
 			{name: "doctor in a healthy fleet", run: healthyDoctor},
 			{name: "doctor without the permission to read the group", run: deniedDoctor},
-			{name: "all three members defragmented on request", smooth: true, within: 2 * time.Minute, run: defragmentAll},
+			{name: "all three members defragmented on request", smooth: true, within: 2 * time.Minute, run: defragmentAll, records: []string{"defragmentation operator done"}},
 		}},
 		{name: "leaving", core: true, scenarios: []scenario{
-			{name: "a machine powered off, then replaced at the same address", run: powerOffThenReplaced},
+			{name: "a machine powered off, then replaced at the same address", run: powerOffThenReplaced, records: []string{"removal (instance-gone|termination|replaced) done"}},
 			{name: "two nodes terminated, one of them with a paused etcd", run: healthyAndPaused},
 			{name: "two nodes terminated, one of them with a crashing etcd", run: healthyAndCrashing},
 		}},
@@ -39,20 +39,20 @@ func suites() []suite {
 		}},
 		{name: "disks", cfg: compressAndZeroSoon, scenarios: []scenario{
 			{name: "the root volume of a node wiped", run: wipe(true)},
-			{name: "the etcd data of a node wiped, with wrong start parameters left", run: wipe(false)},
+			{name: "the etcd data of a node wiped, with wrong start parameters left", run: wipe(false), records: []string{"repair lost-data done"}},
 			{name: "the disk of a node replaced by a copy of another node's disk", run: diskOfAnother},
 			{name: "agents installed next to a running etcd", within: 2 * time.Minute, run: installedNextToEtcd},
 			{name: "power lost on all nodes", run: powerCut},
 			{name: "the group scaled to zero and back", within: 90 * time.Second, run: toZero},
 			{name: "all machines lost and replaced, then bootstrap --fresh --discard", within: 90 * time.Second, run: allLost},
-			{name: "the data of two nodes wiped, then a snapshot restored", within: 2 * time.Minute, run: restoreSnapshot},
+			{name: "the data of two nodes wiped, then a snapshot restored", within: 2 * time.Minute, run: restoreSnapshot, records: []string{"restore operator done"}},
 			{name: "all machines lost and replaced, then a backup restored by its name", within: 2 * time.Minute, run: restoreOnNewNode},
 		}},
 		{name: "short timeouts", cfg: shortTimes, scenarios: []scenario{
 			{name: "the leader replaced with a heartbeat timeout of 6 s", run: replaceLeader},
 			{name: "a leaving node waits for the lock for three heartbeat timeouts", within: 2 * time.Minute, run: longWait(3 * shortHook)},
 			{name: "a leaving node waits for the lock, and its heartbeats fail", run: deadlineWithoutLock},
-			{name: "a Spot instance interrupted", run: spotNotice},
+			{name: "a Spot instance interrupted", run: spotNotice, records: []string{"leave spot-interruption done", "join new-node done"}},
 		}},
 		{name: "slow and lossy links (50 ms, 5 %)", cfg: slowLinks, scenarios: []scenario{
 			{name: "the leader replaced", within: 2 * time.Minute, run: replaceLeader},

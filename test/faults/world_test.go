@@ -106,7 +106,7 @@ func (w *world) play(t *testing.T, s scenario) outcome {
 		_, err = w.Settle(ctx)
 	}
 	if err == nil {
-		err = errors.Join(w.checkHooks(), w.checkWrites())
+		err = errors.Join(w.checkHooks(), w.checkWrites(), w.awaitRecorded(s.records))
 	}
 	stall := w.writer.Stall(began, time.Now())
 	if s.smooth {

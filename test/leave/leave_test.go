@@ -4,10 +4,14 @@ package leave
 
 import (
 	"context"
+	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/kit/frugal"
 	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/world/processhosts"
@@ -49,6 +53,13 @@ func TestLeaderLeaves(t *testing.T) {
 		t.Errorf("the members are %s, want two voters without %s", members, leader)
 	}
 	must(f.CheckHooks(0, nil))
+	must(fleetcheck.Until(ctx, 50*time.Millisecond, "the leave among the events of another node", func(ctx context.Context) error {
+		all, err := control.NewClient(f.Hosts()[0].ControlSocket()).Events(ctx)
+		if want := "leave on " + leader + " (cause: termination), done"; err == nil && !strings.Contains(fmt.Sprint(all), want) {
+			return fmt.Errorf("the events are %v, want %q", all, want)
+		}
+		return err
+	}))
 	read, err := client.Get(ctx, "order")
 	must(err)
 	if len(read.Kvs) != 1 || string(read.Kvs[0].Value) != "paid" {
