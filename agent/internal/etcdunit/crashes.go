@@ -22,6 +22,9 @@ type unitCrashes struct {
 	save  func(record.Crashes) error
 	saved record.Crashes
 	exits Exits
+	// cleanExit is an end with status 0, or nil. etcd ends in this way when its member is removed, so the
+	// end counts as a crash only when the same member runs again.
+	cleanExit *units.UnitState
 
 	seen        bool      // whether observe has been called
 	earlier     string    // the run before Run
@@ -48,6 +51,10 @@ func (c *unitCrashes) observe(s units.UnitState, now time.Time) int {
 		c.runs(s, now)
 	case s.JobID != 0 && c.Ready && !restarts:
 		c.stopped = true
+	case restarts && c.Ready && s.Result == "success" && s.ExecMainStatus == 0:
+		if c.Failed = true; !c.stopped {
+			c.cleanExit = &s
+		}
 	case restarts, s.Failed() && !c.stopped:
 		c.Failed = true
 		mayHaveRun := !c.seen && !c.noStartSucceeded(s) // before this process began
@@ -124,6 +131,10 @@ func (c *unitCrashes) beginRun(s units.UnitState, now time.Time) {
 
 // runs takes the state of an active unit.
 func (c *unitCrashes) runs(s units.UnitState, now time.Time) {
+	if c.cleanExit != nil {
+		c.exits.add(*c.cleanExit, true, now)
+		c.Count, c.cleanExit = c.Count+1, nil
+	}
 	if c.Ready = true; c.activeSince.IsZero() {
 		c.activeSince = now
 		// Only a new process uses systemd's time, because the clock can be set at any moment.
@@ -141,7 +152,7 @@ func (c *unitCrashes) stops(memberEnds bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped = true; memberEnds {
-		c.Count = 0
+		c.Count, c.cleanExit = 0, nil
 		c.write()
 	}
 }

@@ -113,3 +113,32 @@ func TestProcessCrashes(t *testing.T) {
 		}
 	}
 }
+
+// TestRemovalIsNoCrash lets etcd exit with status 0, as it does when its member is removed.
+func TestRemovalIsNoCrash(t *testing.T) {
+	for events, want := range map[string]int{
+		"up:a0 exit:a0":                     0,
+		"up:a0 exit:a0 end up:b0":           0,
+		"up:a0 end exit:a0 up:b0":           0,
+		"up:a0 exit:a0 up:b1 up:b1":         1,
+		"up:a0 end up:b0 exit:b0 up:c1":     1,
+		"up:a0 exit:a0 up:b1 exit:b1 up:c2": 2,
+	} {
+		var c unitCrashes
+		for event := range strings.FieldsSeq(events) {
+			state, run, _ := strings.Cut(event, ":")
+			if state == "end" {
+				c.stops(true)
+				continue
+			}
+			s := units.UnitState{ActiveState: "active", Result: "success", InvocationID: run[:1], NRestarts: int(run[1] - '0')}
+			if state == "exit" {
+				s.ActiveState, s.SubState = "activating", "auto-restart"
+			}
+			c.observe(s, time.Now())
+		}
+		if exits := c.exits.Crashes + c.exits.FailedStarts; exits != want || c.Count != want {
+			t.Errorf("%s: %d exits and %d crashes, want %d of each", events, exits, c.Count, want)
+		}
+	}
+}
