@@ -128,7 +128,8 @@ func (c *Conn) run(connCtx context.Context, s *session) {
 		c.publish(nil, false)
 		s.close()
 		if connCtx.Err() == nil {
-			c.opts.Log.Warn("connection to systemd lost", "err", err)
+			// The bus ends in each shutdown. If the loss lasts, the callers get errors, and warn.
+			c.opts.Log.Info("connection to systemd lost", "err", err)
 		}
 		s = c.reconnect(connCtx)
 	}
