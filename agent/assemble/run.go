@@ -124,6 +124,9 @@ func (n *node) run(ctx context.Context) error {
 	if n.certs, err = member.NewCertSets(n.cfg.Etcd, n.log); err != nil {
 		return err
 	}
+	if n.cfg.Certificates.CA != "" && n.certs.Peer != nil { // other agents can connect before the first issue
+		n.certs.Peer.ExpectIssue()
+	}
 	n.register()
 	n.log.Info("agent starts", "version", n.build.Version, "state_dir", n.cfg.StateDir, "etcd_unit", n.cfg.Etcd.Unit)
 

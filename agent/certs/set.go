@@ -39,6 +39,7 @@ type Set struct {
 	rootsErr, pairErr string
 	// rootsNote and pairNote are set while the agent can read the files, but etcd cannot.
 	rootsNote, pairNote string
+	expectsIssue        bool
 }
 
 // New returns a Set. The files need not exist yet. The Set logs when a file becomes invalid, and
@@ -54,6 +55,14 @@ func New(f Files, log *slog.Logger) (*Set, error) {
 		log = slog.New(slog.DiscardHandler)
 	}
 	return &Set{files: f, log: log, ca: file{path: f.CA}, cert: file{path: f.Cert}, key: file{path: f.Key}}, nil
+}
+
+// ExpectIssue tells the Set that the agent issues its files. A request before the first issue then causes no
+// warning, because the issuer reports its own failures.
+func (s *Set) ExpectIssue() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.expectsIssue = true
 }
 
 // Client returns the TLS configuration for connections to a host. The server's certificate must be
@@ -272,6 +281,8 @@ func (s *Set) setProblem(saved *string, problem string, hasOld bool) {
 		s.log.Info("certificate files are valid again", "problem", was)
 	case hasOld:
 		s.log.Warn("invalid certificate files, the old content stays in use", "problem", problem)
+	case s.expectsIssue:
+		s.log.Info("waiting for the first certificates", "problem", problem)
 	default:
 		s.log.Warn("invalid certificate files", "problem", problem)
 	}
