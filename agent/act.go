@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"time"
 
@@ -22,15 +21,12 @@ const (
 	buildTimeout = 30 * time.Minute
 )
 
-// failuresForError is how many times in a row an action must fail before the failure is logged as
-// an error.
-const failuresForError = 8
-
 // endedAction describes how an action ended.
 type endedAction struct {
 	action  model.Action
 	concern model.Concern
 	reason  model.Reason
+	why     string // see whyBegun
 	began   time.Time
 	result  model.Result // nil if the action has returned nothing
 	err     error
@@ -40,6 +36,8 @@ type endedAction struct {
 // the outcome to a.ended.
 func (a *Agent) begin(ctx context.Context, d model.Decision) {
 	e := endedAction{action: d.Action, concern: d.Concern, reason: d.Verdicts[d.Concern].Reason, began: a.now()}
+	v := a.facts.snapshot()
+	e.why = whyBegun(&v, d)
 	a.log.Debug("acting", "action", d.Action.Kind(), "concern", d.Concern, "reason", e.reason, "what", purpose(d.Action))
 	// Let the action finish even if the agent shuts down. After a cancellation, it would be unknown
 	// whether the action has taken effect.
@@ -78,70 +76,6 @@ func (a *Agent) awaitAction() {
 	if busy {
 		a.finish(<-a.ended)
 	}
-}
-
-// purpose returns the purpose of an action for the log. For example, the action write-record can
-// have the purpose "termination notice" or "member added".
-func purpose(act model.Action) string {
-	switch act := act.(type) {
-	case model.WriteRecord:
-		return act.Why
-	case model.RemoveMember:
-		return act.Why
-	}
-	return ""
-}
-
-// target returns what an action changes, for the log. For a promotion, this is the id of the
-// member.
-func target(act model.Action) string {
-	switch act := act.(type) {
-	case model.Promote:
-		return act.Member.String()
-	case model.RemoveMember:
-		return strings.TrimSpace(act.Member.String() + " " + string(act.Instance))
-	case model.MoveLeader:
-		return act.To.String()
-	case model.RelieveLeader:
-		return act.To.String()
-	case model.ReleaseLock:
-		return string(act.Instance)
-	case model.CompleteHook:
-		return act.Hook + " " + string(act.Result)
-	case model.TagInstance:
-		return act.Cluster.String()
-	case model.WriteFence:
-		return act.Fence.Cluster.String()
-	case model.ReplaceTag:
-		return act.New.String()
-	}
-	return ""
-}
-
-// isInternal reports whether an action only saves the agent's state, only reads, or only changes a
-// lock that this node already holds. The success of an internal action is logged at debug level.
-func (a *Agent) isInternal(act model.Action) bool {
-	switch act := act.(type) {
-	case model.WriteRecord, model.MarkInProgress, model.FindBackup:
-		return true
-	case model.ReleaseLock:
-		return act.Instance == a.opts.Self.Instance
-	}
-	return false
-}
-
-// failureLevel returns the log level for a failed action. Most actions succeed after a few
-// attempts, so a failure is normally logged at debug level. When an action has failed for 5 seconds
-// (logAfter), one failure is logged as a warning. The 8th, 16th, 32nd (and so on) failure in a row
-// is logged as an error.
-func (a *Agent) failureLevel(key string, r model.Outcome) slog.Level {
-	switch {
-	case a.decisions.shouldLog("action "+key, "failing", r.Ended):
-		return slog.LevelWarn
-	case r.Failures >= failuresForError && r.Failures&(r.Failures-1) == 0:
-		return slog.LevelError
-	}
-	return slog.LevelDebug
 }
 
 // resultOf runs an action, and returns its result for later decisions.
@@ -332,27 +266,4 @@ func (a *Agent) finish(e endedAction) {
 		a.metrics.lockWait.Observe(end.Sub(waitingSince).Seconds())
 	}
 	a.logEnd(e, end, result, r)
-}
-
-func (a *Agent) logEnd(e endedAction, end time.Time, result string, r model.Outcome) {
-	attrs := []any{"action", e.action.Kind(), "concern", e.concern, "reason", e.reason, "seconds", end.Sub(e.began).Seconds()}
-	if what := purpose(e.action); what != "" {
-		attrs = append(attrs, "what", what)
-	}
-	if t := target(e.action); t != "" {
-		attrs = append(attrs, "target", t)
-	}
-	if r.Detail != "" {
-		attrs = append(attrs, "detail", r.Detail)
-	}
-	if e.err != nil {
-		a.log.Log(context.Background(), a.failureLevel(e.action.Key(), r), "action failed", append(attrs, "result", result, "failures", r.Failures, "error", e.err)...)
-		return
-	}
-	a.decisions.end("action " + e.action.Key())
-	level := slog.LevelInfo
-	if a.isInternal(e.action) {
-		level = slog.LevelDebug
-	}
-	a.log.Log(context.Background(), level, "acted", attrs...)
 }

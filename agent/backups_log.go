@@ -18,6 +18,7 @@ type LogUploader func(ctx context.Context, current func(model.ClusterID, time.Ti
 
 // uploadLog runs the task [model.UploadLog].
 func (a *Agent) uploadLog(ctx context.Context) {
+	wasExpected := false
 	for {
 		began := a.now()
 		err := a.deps.UploadLog(ctx, func(cluster model.ClusterID, at time.Time) {
@@ -33,9 +34,15 @@ func (a *Agent) uploadLog(ctx context.Context) {
 		}
 		var r model.Outcome
 		a.facts.change(func(*model.View) { r = a.facts.RecordOutcome(model.LogKey, began, a.now(), nil, err) })
-		if r.Failures == 1 {
+		// A member that stops as planned can end an upload before the next decision ends this task.
+		v := a.facts.snapshot()
+		isExpected := r.Failures == 1 && isAwayAsPlanned(&v, v.Self.Instance)
+		if isExpected {
+			a.log.Info("cannot upload the log", "error", err)
+		} else if r.Failures == 1 || wasExpected {
 			a.log.Warn("cannot upload the log", "error", err)
 		}
+		wasExpected = isExpected
 		if !sleep.For(ctx, core.LogPause(r)) {
 			return
 		}

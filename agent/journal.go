@@ -29,19 +29,40 @@ type filteredState struct {
 // shouldLog records the state of a subject, and reports whether to log it now. It returns true
 // once, when the subject has had the same value for 5 seconds (logAfter).
 func (l *logFilter) shouldLog(subject, value string, now time.Time) bool {
+	return l.shouldLogAfter(logAfter, subject, value, now)
+}
+
+// shouldLogAfter is like shouldLog, with another wait.
+func (l *logFilter) shouldLogAfter(wait time.Duration, subject, value string, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s, ok := l.all[subject]
 	if !ok || s.value != value {
 		s = filteredState{value: value, since: now}
 	}
-	due := !s.logged && now.Sub(s.since) >= logAfter
+	due := !s.logged && now.Sub(s.since) >= wait
 	s.logged = s.logged || due
 	if l.all == nil {
 		l.all = map[string]filteredState{}
 	}
 	l.all[subject] = s
 	return due
+}
+
+// state returns the state of a subject, which is zero after its end.
+func (l *logFilter) state(subject string) filteredState {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.all[subject]
+}
+
+// postpone lets the wait begin again for a state that is not logged yet.
+func (l *logFilter) postpone(subject string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.all[subject].logged {
+		delete(l.all, subject)
+	}
 }
 
 // end deletes the state of a subject, for example when a source responds again. It reports whether
@@ -71,6 +92,9 @@ func (a *Agent) logChanges(p *Pass, concerns []model.Concern) (changed bool) {
 				if c == model.ConcernReboot && h.Instance == p.View.Self.Instance && h.Client != "" {
 					log = log.With("client", h.Client)
 				}
+			}
+			if why := whyLeaving(&p.View); c == model.ConcernLeave && why != "" {
+				log = log.With("why", why)
 			}
 			log.Info("decision", "concern", c, "reason", ver.Reason, "detail", ver.Detail)
 		}

@@ -235,7 +235,8 @@ func (a *Agent) observeMembers(ctx context.Context) {
 	a.deps.MemberReader.SetEndpoints(a.endpoints())
 	began := a.now()
 	v, err := a.deps.MemberReader.Members(ctx)
-	if put(a.facts, "members", &a.facts.View.Members, v, began, err) {
+	a.facts.logAbsence("members", err, awaitsCluster)
+	if put(a.facts, "", &a.facts.View.Members, v, began, err) {
 		a.observe(core.ObserveNext(model.SourceMembers))
 	}
 }
@@ -326,9 +327,6 @@ func (a *Agent) probe(ctx context.Context, id model.MemberID, url string) {
 		if url == v.Self.ClientURL {
 			name = "local member"
 		}
-		if m, _ := v.Members.Value.Find(id); m.Learner {
-			name = "" // a learner starts or catches up, so it is normal that it does not serve
-		}
 		is = renew(was, h, began, err)
 		if id != 0 {
 			v.Health[id] = is
@@ -338,7 +336,7 @@ func (a *Agent) probe(ctx context.Context, id model.MemberID, url string) {
 			v.LocalHealth = is
 		}
 	})
-	a.facts.logSource(name, err)
+	a.facts.logAbsence(name, err, func(v *model.View) bool { return memberMayBeAbsent(v, id) })
 	if changed {
 		a.observe(model.SetOf(model.SourceLocalEtcd))
 	}

@@ -32,19 +32,15 @@ func (a *Agent) readPeer(ctx context.Context, id model.InstanceID, host string) 
 		answersAs = p.Instance
 		err = &wrongPeerError{want: id, got: p.Instance, host: host}
 	}
-	name := "agent of " + string(id)
 	if err != nil {
 		a.facts.change(func(v *model.View) {
 			f := v.Peers[id]
 			f.Value.AuthFailed, f.Value.AnswersAs = errors.Is(err, model.ErrInconclusive), answersAs
 			v.Peers[id] = f
-			// Do not log the failure if that agent's node leaves the cluster, or has left it.
-			if f.Value.Terminating || v.Members.Known() && !v.Members.Value.HasInstance(id) {
-				name = ""
-			}
 		})
 	}
-	putIn(a.facts, name, a.facts.View.Peers, id, p, began, err)
+	putIn(a.facts, "", a.facts.View.Peers, id, p, began, err)
+	a.facts.logAbsence("agent of "+string(id), err, func(v *model.View) bool { return agentMayBeAbsent(v, id) })
 }
 
 type wrongPeerError struct {
