@@ -39,7 +39,12 @@ func TestLeaveLog(t *testing.T) {
 		var got []string
 		for _, line := range log.lines()[before:] {
 			line, _, _ = strings.Cut(line, " concern=")
-			got = append(got, line)
+			if !strings.Contains(line, "msg=event event=leave") { // an observation can precede the end of its action
+				got = append(got, line)
+			}
+		}
+		if n := log.count("msg=event event=leave"); n != 1 {
+			t.Errorf("the log has %d events for the leave, want 1", n)
 		}
 		want := []string{
 			"level=INFO msg=acted action=acquire-lock", "level=INFO msg=acted action=move-leader", "level=INFO msg=acted action=remove-member",
