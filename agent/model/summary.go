@@ -75,6 +75,9 @@ type Summary struct {
 	Backup StoredSnapshot
 	// Local reports whether the cause is a fault of this node that needs an operator.
 	Local bool
+	// MayBeCutOff reports whether the state is down only as far as this node can tell, because the voters that it
+	// does not reach are enough for a quorum.
+	MayBeCutOff bool
 	// Fault is this node's own fault, even if other advice comes first.
 	Fault Fault
 }
@@ -120,6 +123,8 @@ func (s Summary) Line() say.Text {
 		line = problem.Minority
 	case s.State == ClusterAtRisk:
 		line = problem.AtRisk
+	case s.State == ClusterDown && s.MayBeCutOff:
+		line = problem.NoQuorumHere
 	case s.State == ClusterDown && s.Cause == "":
 		line = problem.NoWrites
 	case s.State == ClusterDown:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // TestSummaryOfCutOffNode cuts a node off from all voters. It still reaches the agent of a former member.
@@ -30,6 +31,30 @@ func TestSummaryOfCutOffNode(t *testing.T) {
 		_, d := Next(model.DefaultConfig(), st, v)
 		if s := d.Summary; s.State != c.want || strings.Contains(s.Cause, "i-4 reports that etcd serves") != (c.want == model.ClusterUnknown) {
 			t.Errorf("%s: got the state %s (%s), want %s", name, s.State, s.Cause, c.want)
+		}
+	}
+}
+
+// TestFirstLineWithoutQuorum checks that a node speaks for the cluster only if the silent voters cannot have a quorum.
+// The state is always down, because scripts and alerts must notice the survivor of a lost quorum.
+func TestFirstLineWithoutQuorum(t *testing.T) {
+	const ownView, certain = "this node reaches no quorum, and cannot tell whether the others have one: ", "etcd accepts no writes: "
+	const stuck, silent = know.Leaderless, know.NoReport
+	for name, c := range map[string]struct {
+		view       model.View
+		terminated map[model.InstanceID]bool
+		want       string
+	}{
+		"two of three are silent":          {stuckView(stuck, silent, silent), nil, ownView},
+		"three of five are silent":         {stuckView(stuck, stuck, silent, silent, silent), nil, ownView},
+		"two of four are silent":           {stuckView(stuck, stuck, silent, silent), nil, certain},
+		"one of three is silent":           {stuckView(stuck, stuck, silent), nil, certain},
+		"one is silent, one is terminated": {stuckView(stuck, silent, silent), map[model.InstanceID]bool{"i-2": true}, certain},
+		"two are terminated":               {stuckView(stuck, silent, silent), map[model.InstanceID]bool{"i-2": true, "i-3": true}, certain},
+	} {
+		_, d := Next(model.DefaultConfig(), model.State{KnowState: model.KnowState{Terminated: c.terminated}}, c.view)
+		if s := d.Summary; s.State != model.ClusterDown || !strings.HasPrefix(s.Text(), c.want) {
+			t.Errorf("%s: got %s: %q, want down: %q", name, s.State, s.Text(), c.want)
 		}
 	}
 }

@@ -123,14 +123,14 @@ func TestSummary(t *testing.T) {
 		}), model.State{KnowState: model.KnowState{Terminated: map[model.InstanceID]bool{"i-2": true}}}, model.Summary{State: model.ClusterDown, Voters: 1, Reason: model.QuorumLost,
 			Cause:    "all voters are terminated, and the learner on this node can lack most of the data",
 			NextStep: model.Decide("If /var/lib/etcd.archive or /var/lib/etcd/.archive on any node has newer data than your backup, restore it on that node. If not, terminate this instance, then restore the backup on another node", model.Command{}).On("i-1")}},
-		{"two machines do not respond", stuckView(know.Leaderless, know.NoReport, know.NoReport), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.AgentsUnreachable,
+		{"two machines do not respond", stuckView(know.Leaderless, know.NoReport, know.NoReport), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, MayBeCutOff: true, Reason: model.AgentsUnreachable,
 			Cause: "no report from i-2, i-3", NextStep: model.Decide("Check the other machines and the network", explain(model.AgentsUnreachable))}},
 		{"no member has a leader", stuckView(know.Leaderless, know.Leaderless, know.Leaderless), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.NoLeader,
 			Cause: "3 of 3 voters know no leader", NextStep: model.Wait("Wait, because the agents restart etcd", t0.Add(395*time.Second))}},
 		{"the agents restart etcd", changed(func(v *model.View) {
 			*v = stuckView(know.Leaderless, know.NoReport, know.NoReport)
 			v.Record.Restart = &model.RestartAttempt{Plan: model.RestartPlan{Attempt: 1, Round: 1, Order: []model.MemberID{2, 1, 3}}, Since: t0, Attempts: 1}
-		}), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.RestartingEtcd,
+		}), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, MayBeCutOff: true, Reason: model.RestartingEtcd,
 			Cause: "no report from i-2, i-3", NextStep: model.Wait("Wait, because the agents restart etcd", t0.Add(395*time.Second))}},
 		{"the leader does not commit", changed(func(v *model.View) {
 			*v = stuckView(know.KnowsLeader, know.KnowsLeader, know.KnowsLeader)

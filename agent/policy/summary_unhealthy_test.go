@@ -50,7 +50,7 @@ func TestSummaryOfMinority(t *testing.T) {
 		state  model.ClusterState
 		text   string
 	}{
-		{false, model.ClusterDown, "etcd accepts no writes"},
+		{false, model.ClusterDown, "this node reaches no quorum"},
 		{true, model.ClusterAtRisk, "etcd still has a quorum, but only 1 of 3 voters are healthy"},
 	} {
 		v := steady()

@@ -27,7 +27,7 @@ func (a *app) healthCommand() *cobra.Command {
 code is the state. Nagios, Icinga and Sensu use the same codes:
   0  ok: every voter that the group needs is healthy
   1  degraded or at risk: etcd works, but a voter is missing or unhealthy, or the data went back
-  2  down: etcd accepts no writes
+  2  down: etcd accepts no writes, or this node reaches no quorum
   3  unknown: the agent does not respond or does not know the state, or the command line
      is wrong`,
 		Example: `  quorumd health

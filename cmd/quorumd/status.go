@@ -44,7 +44,7 @@ func (a *app) statusCommand() *cobra.Command {
   OK        every voter that the group needs is healthy
   DEGRADED  a voter is missing or unhealthy, but etcd still works if one more voter fails
   AT RISK   etcd works, but stops if one more voter fails
-  DOWN      etcd accepts no writes
+  DOWN      etcd accepts no writes, or this node reaches no quorum
   UNKNOWN   the agent does not know the state
 
 The first line has at most 200 characters. If it is shortened, the line "details:" below the

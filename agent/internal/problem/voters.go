@@ -19,6 +19,7 @@ const (
 	Minority      say.Phrase = "<<etcd still has a quorum, but only >{text2}<, so it can stop at any moment>: >{text}"
 	NoWrites      say.Phrase = "etcd accepts no writes"
 	NoWritesFor   say.Phrase = "<" + NoWrites + ": >{text}"
+	NoQuorumHere  say.Phrase = "<{this node} reaches no quorum<, and cannot tell whether the others have one>: >{text}"
 	AlsoWarns     say.Phrase = "{text}; warning {reason}"
 	ReportedBy    say.Phrase = "{text}[ (reported by {node})]"
 )

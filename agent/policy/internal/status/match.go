@@ -23,7 +23,7 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict, warnings 
 	s := model.Summary{
 		State: m.state, Since: stateSince(p, m.state), MayFail: m.mayFail,
 		Voters: m.voters, Healthy: max(0, m.serving-m.crashing), Desired: a.capacity.Desired,
-		Local: m.local, Fault: a.fault,
+		Local: m.local, Fault: a.fault, MayBeCutOff: m.state == model.ClusterDown && mayBeCutOff(a),
 	}.Because(m.reason, m.text, m.step)
 	if m.step.Kind != model.StepNothing {
 		s.Situation, s.Runbook = row.Name, row.RunbookOn(p.Config.Platform.Words)

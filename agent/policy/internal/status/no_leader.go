@@ -10,6 +10,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // This file has the situations in which no voter serves, although the quorum is not known to be lost.
@@ -98,6 +99,21 @@ func continueWaitForSilentVoters(a *adviser) {
 
 func checkOtherMachines(a *adviser) model.NextStep {
 	return cmp.Or(advice.UnknownVoterStep(a.Pass), a.Advise(problem.AgentsUnreachable.Step))
+}
+
+// mayBeCutOff reports whether the voters of which this node hears nothing can have a quorum of their own. The survivor of
+// a lost quorum observes the same, so the state stays down, and only the words change.
+func mayBeCutOff(a *adviser) bool {
+	silent := 0
+	for _, v := range a.unhealthy {
+		responds := v.Member == a.Own || v.State != know.NoReport || probedNow(a.Pass, a.View.Health[v.Member])
+		agent := a.View.Peers[v.Instance]
+		isLost := a.IsTerminated(v.Instance) || a.isColleague(agent) && !agent.Value.HasData
+		if !responds && !isLost {
+			silent++
+		}
+	}
+	return noneServes(a) && silent >= model.Quorum(a.count.voters)
 }
 
 func servesOtherNode(a *adviser) bool { return a.seenServingBy() != "" }
