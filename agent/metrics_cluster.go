@@ -10,6 +10,7 @@ import (
 type clusterMetrics struct {
 	state, expiry    *prometheus.GaugeVec
 	mayFail, desired prometheus.Gauge
+	waits            prometheus.Gauge
 	recoveries       *recoveryMetrics
 }
 
@@ -19,6 +20,8 @@ func newClusterMetrics(r prometheus.Registerer, self model.Self) clusterMetrics 
 			Help: "1 for the state of the cluster as this agent observes it (ok, degraded, at-risk, down, unknown), 0 for the others."}, []string{"state"}),
 		mayFail: prometheus.NewGauge(prometheus.GaugeOpts{Name: "quorumd_members_may_fail",
 			Help: "How many more voters can fail while etcd still accepts writes."}),
+		waits: prometheus.NewGauge(prometheus.GaugeOpts{Name: "quorumd_advises_wait",
+			Help: "1 while the second line of this agent's status advises to wait, as for a reboot or a replacement; 0 once that work is overdue, and with any other advice."}),
 		desired: prometheus.NewGauge(prometheus.GaugeOpts{Name: "quorumd_desired_voters",
 			Help: "Voters that the cluster should have; 0 if that is unknown."}),
 		expiry: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "quorumd_certificate_expiry_timestamp_seconds",
@@ -29,7 +32,7 @@ func newClusterMetrics(r prometheus.Registerer, self model.Self) clusterMetrics 
 	info := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "quorumd_node_info", Help: "Always 1. The labels show the name of the cluster and the instance."},
 		[]string{"cluster_name", "instance_id"})
 	info.WithLabelValues(self.ClusterName, string(self.Instance)).Set(1)
-	r.MustRegister(m.state, m.mayFail, m.desired, m.expiry, info)
+	r.MustRegister(m.state, m.mayFail, m.waits, m.desired, m.expiry, info)
 	return m
 }
 
@@ -46,5 +49,6 @@ func (m clusterMetrics) update(d model.Decision, certificates []model.Certificat
 		m.state.WithLabelValues(string(state)).Set(boolValue(state == s.State))
 	}
 	m.mayFail.Set(float64(s.MayFail))
+	m.waits.Set(boolValue(s.Kind == model.StepWait))
 	m.desired.Set(float64(s.Desired))
 }

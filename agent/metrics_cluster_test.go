@@ -42,10 +42,21 @@ func TestClusterMetrics(t *testing.T) {
 		maps.Copy(c.want, map[string]float64{
 			"quorumd_cluster_state state=ok": 1, "quorumd_cluster_state state=degraded": 0, "quorumd_cluster_state state=at-risk": 0,
 			"quorumd_cluster_state state=down": 0, "quorumd_cluster_state state=unknown": 0, "quorumd_members_may_fail": 0, "quorumd_desired_voters": 0,
-			"quorumd_node_info cluster_name=prod instance_id=i-a": 1,
+			"quorumd_node_info cluster_name=prod instance_id=i-a": 1, "quorumd_advises_wait": 0,
 		})
 		if diff := cmp.Diff(c.want, gauges(t, registry)); diff != "" {
 			t.Errorf("series (-want +got):\n%s", diff)
+		}
+	}
+}
+
+func TestMetricFollowsAdvice(t *testing.T) {
+	registry := prometheus.NewRegistry()
+	m := newClusterMetrics(registry, model.Self{})
+	for kind, want := range map[model.StepKind]float64{model.StepWait: 1, model.StepRun: 0, model.StepDecide: 0} {
+		m.update(model.Decision{Summary: model.Summary{State: model.ClusterAtRisk, NextStep: model.NextStep{Kind: kind}}}, nil)
+		if got := gauges(t, registry)["quorumd_advises_wait"]; got != want {
+			t.Errorf("advice %s: quorumd_advises_wait is %v, want %v", kind, got, want)
 		}
 	}
 }

@@ -23,6 +23,7 @@ tests:
   - {eval_time: 45m, alertname: EtcdRestartsExhausted}
   - {eval_time: 45m, alertname: QuorumdWarning}
   - {eval_time: 45m, alertname: QuorumdDown}
+  - {eval_time: 45m, alertname: QuorumdNoTargets}
   - {eval_time: 45m, alertname: QuorumdStalled}
   - {eval_time: 45m, alertname: LifecycleHookExpires}
   - {eval_time: 45m, alertname: RebootOverdue}
@@ -81,6 +82,7 @@ tests:
   - {series: 'quorumd_data_went_back{job="quorumd",instance="b"}', values: '0x179 1 0x20'}
   - {series: 'quorumd_warning{job="quorumd",instance="a",name="DataWentBack"}', values: '1x160 stale'}
   - {series: 'quorumd_cluster_state{job="quorumd",instance="a",state="degraded"}', values: '1x160 0x40'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="a",state="ok"}', values: '0x160 1x40'}
   alert_rule_test:
   - eval_time: 1m
     alertname: EtcdDataWentBack
@@ -121,6 +123,7 @@ tests:
   - {series: 'up{job="quorumd",instance="c",cluster="on"}', values: '1 0x40'}
   - {series: 'up{job="quorumd",instance="d",cluster="on"}', values: '1x40'}
   - {series: 'quorumd_cluster_state{job="quorumd",instance="d",cluster="on",state="unknown"}', values: '0x40'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="d",cluster="on",state="ok"}', values: '1x40'}
   alert_rule_test:
   - {eval_time: 5m, alertname: EtcdStateUnknown}
   - eval_time: 6m
@@ -228,6 +231,7 @@ tests:
   interval: 15s
   input_series:
   - {series: 'quorumd_cluster_state{job="quorumd",cluster="loops",instance="a",state="down"}', values: '1 1 0 0 1 1 0 0 1 1 0 0 1 1 0 0 1 1 0 0 1 1 0 0 1 1 0 0 1 1 0 0 0x40'}
+  - {series: 'quorumd_cluster_state{job="quorumd",cluster="loops",instance="a",state="ok"}', values: '0 0 1 1 0 0 1 1 0 0 1 1 0 0 1 1 0 0 1 1 0 0 1 1 0 0 1 1 0 0 1 1 1x40'}
   - {series: 'quorumd_warning{job="quorumd",cluster="loops",instance="a",name="EtcdFailing"}', values: '1 1 stale _ 1 1 stale _ 1 1 stale _ 1 1 stale _ 1 1 stale _ 1 1 stale _ 1 1 stale _ 1 1 stale _'}
   - {series: 'quorumd_etcd_recent_exits{job="quorumd",cluster="loops",instance="a"}', values: '1x3 2x3 3x3 4x3 5x3 6x3 7x3 8x3 8x40'}
   - {series: 'quorumd_etcd_last_exit_timestamp_seconds{job="quorumd",cluster="loops",instance="a",cause="no-space"}', values: '0x3 60x3 120x3 180x3 240x3 300x3 360x3 420x3 420x40'}
@@ -276,3 +280,13 @@ tests:
   - {eval_time: 20m, alertname: EtcdRecovered, exp_alerts: [*secondRecovery]}
   - {eval_time: 20m, alertname: QuorumdWarning}
   - {eval_time: 25m, alertname: EtcdRecovered}
+
+- name: the job has never had a target
+  interval: 15s
+  input_series:
+  - {series: 'up{job="other",instance="a"}', values: '1x40'}
+  alert_rule_test:
+  - {eval_time: 4m, alertname: QuorumdNoTargets}
+  - eval_time: 5m
+    alertname: QuorumdNoTargets
+    exp_alerts: [{exp_labels: {severity: ticket, job: quorumd}, exp_annotations: {summary: "Prometheus finds no agent, so it cannot monitor etcd", runbook: "quorumd explain QuorumdNoTargets"}}]
