@@ -39,7 +39,7 @@ func TestOrderOfWarnings(t *testing.T) {
 		"an accepted one":         {[]func(*scene){(*scene).lacksHooks, accept(model.WarnNoTerminateHook)}, `has no launch hook`, `explain NoLaunchHook$`},
 		"all are accepted":        {[]func(*scene){(*scene).nearQuota, accept(model.WarnNearQuota)}, `^ok: .*1 can fail without an outage$`, `^: $`},
 		"an outage behind a wait": {[]func(*scene){(*scene).nearQuota, (*scene).thirdIsDown}, `^at-risk: 2 of 3 .*i-3 does not respond; warning NearQuota: the database of i-1 has 90 %`, `^Wait`},
-		"a recovery":              {[]func(*scene){(*scene).hasRecovered}, `^ok: .*continues with the data of i-1.*; later writes may be missing$`, `Then run: quorumd accept-loss$`},
+		"a recovery":              {[]func(*scene){(*scene).lacksHooks, (*scene).hasRecovered}, `^ok: .*continues with the data of i-1.*; later writes may be missing$`, `Then run: quorumd accept-loss$`},
 		"a hint behind a wait":    {[]func(*scene){(*scene).lacksHooks, (*scene).thirdIsDown}, `^at-risk: .*i-3 does not respond$`, `^Wait`},
 	} {
 		s := &scene{newVerifying(steady())}

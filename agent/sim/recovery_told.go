@@ -37,5 +37,5 @@ func (a *agent) checkRecoveryTold(d *model.Decision) {
 }
 
 func reportVariants() []Variant {
-	return []Variant{{Name: "reports in etcd ignored", Invariant: RecoveryTold, View: func(_ model.Config, v *model.View) { v.Members.Value.Reports = nil }}}
+	return []Variant{{Name: "reports in etcd ignored", Invariant: RecoveryTold, Recover: true, View: func(_ model.Config, v *model.View) { v.Members.Value.Reports = nil }}}
 }

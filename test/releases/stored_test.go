@@ -157,7 +157,8 @@ func shows(t *testing.T, k storedKey, locks []model.Lock, members model.MemberLi
 	case "members":
 		return members.Instances[must(model.ParseID[model.MemberID](parts[1]))(t)] == model.InstanceID(k.Value)
 	case "recovered":
-		return slices.Contains(members.Replaced, must(model.ParseID[model.ClusterID](parts[1]))(t))
+		i := slices.Index(members.Replaced, must(model.ParseID[model.ClusterID](parts[1]))(t))
+		return i >= 0 && !members.Reports[i].Done.IsZero()
 	case "certificates":
 		var want model.ClientCertificate
 		check(t, json.Unmarshal([]byte(k.Value), &want))

@@ -42,6 +42,8 @@ const (
 	Uploads
 	// Fails means that a node stays out of the cluster, or that data can be lost. quorumd doctor then fails.
 	Fails
+	// Pages means that the warning has woken an operator, so a fault of the set-up must not hide it.
+	Pages
 	// Outage means that etcd or a client has stopped, or will stop if nobody acts.
 	Outage
 )
@@ -50,7 +52,7 @@ const (
 func (t Traits) Has(trait Traits) bool { return t&trait != 0 }
 
 // Weight orders the warnings. The heavier one comes first.
-func (t Traits) Weight() Traits { return t & (Outage | Fails) }
+func (t Traits) Weight() Traits { return t & (Outage | Pages | Fails) }
 
 var (
 	all      []*Problem

@@ -75,7 +75,7 @@ var (
 	ReplaceCopiedTag = decide("If this data is the group's own, the tag was copied. Correct the tag", given)
 
 	// etcd stores these causes as the report, and package lossreport reads them.
-	Recovered = warning("Recovered", 0, recovered, lostQuorum+"the data of {node}[ up to log entry {name2}]; later writes may be missing",
+	Recovered = warning("Recovered", Pages, recovered, lostQuorum+"the data of {node}[ up to log entry {name2}]; later writes may be missing",
 		decide("Check the last writes of your applications, and repeat those that are missing. Then run", "quorumd accept-loss")).
 		explained("The old cluster permanently lost its quorum. A new cluster continues with the data of one node, or with a backup. Each node warns until an operator accepts this recovery. `accepted_warnings` does not hide the warning.", "Run `quorumd status`, which shows where the data ends. Check the last writes of your applications, and repeat those that are missing. Then run `quorumd accept-loss` on any member. A node that had data of the old cluster keeps it in `/var/lib/etcd.archive`.")
 	EntriesMissing = Recovered.or(lostQuorum+"the data of {node}[ up to log entry {name2}]; at least {count} later entries are missing", none)
