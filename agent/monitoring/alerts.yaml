@@ -127,7 +127,9 @@ groups:
       runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#no-leader"
   - alert: EtcdRecovered
     # The range holds the alert while agents restart. One node that knows of the acceptance ends it.
-    expr: min by (job, cluster, lost_cluster) (last_over_time(quorumd_recovery_open[15m])) == 1
+    expr: >-
+      min by (job, cluster, lost_cluster) (last_over_time(quorumd_recovery_open[15m])) == 1
+      or group by (job, cluster, lost_cluster) (ALERTS{alertname="EtcdRecovered",alertstate="firing"}) and on (job, cluster) quorumd:cluster_unknown
     labels: {severity: page}
     annotations:
       summary: "etcd was recovered, and acknowledged writes may be missing"

@@ -281,6 +281,14 @@ tests:
   - {eval_time: 20m, alertname: QuorumdWarning}
   - {eval_time: 25m, alertname: EtcdRecovered}
 
+- name: the end of all instances does not accept a recovery
+  interval: 1m
+  input_series:
+  - {series: 'up{job="quorumd",instance="a"}', values: '1 1 stale'}
+  - {series: 'quorumd_recovery_open{job="quorumd",instance="a",lost_cluster="a1"}', values: '1 1 stale'}
+  alert_rule_test:
+  - {eval_time: 20m, alertname: EtcdRecovered, exp_alerts: [*firstRecovery]}
+
 - name: the job has never had a target
   interval: 15s
   input_series:
