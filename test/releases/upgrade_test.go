@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -84,6 +85,13 @@ func upgrade(t *testing.T, old, next build) {
 	c.await(newWorker, "lock", "acquire", "--reason", "new worker")
 
 	c.replaceFollower()
+	c.until("the event of the reboot, on a worker that came later", func(context.Context) error {
+		out, err := c.command(newWorker, "events")
+		if want := `reboot +` + waiter.ID + ` +operator +done`; err == nil && !regexp.MustCompile(want).MatchString(out) {
+			return fmt.Errorf("quorumd events lacks %q:\n%s", want, out)
+		}
+		return err
+	})
 	writer.Stop()
 	client := must(c.Client(c.Endpoints()...))(t)
 	defer client.Close()

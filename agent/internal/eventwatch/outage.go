@@ -2,6 +2,7 @@ package eventwatch
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -77,20 +78,24 @@ func (r *Recorder) withoutService(s model.Summary) {
 		r.endOutage()
 	}
 	r.service.since = time.Time{}
-	cause, detail, lasted := events.Cause(s.Reason), s.Cause, now.Sub(r.service.reasonSince)
+	cause, detail, lasted := events.Cause(s.Reason), s.Diagnosis.Or(s.Cause).From(string(r.v.Self.Instance)).String(), now.Sub(r.service.reasonSince)
+	isRecovering := rec.Recovery.Open() && (m.HasServed || rec.Recovery.WithoutSurvivor())
 	switch {
-	case rec.Recovery.Open() && (m.HasServed || rec.Recovery.WithoutSurvivor()):
-		cause, detail, lasted = events.Cause(model.QuorumLost), "too many voters were lost"+rec.Recovery.WithoutText(), now.Sub(time.Time{})
+	case isRecovering: // no later reason replaces this one
+		cause, detail, lasted = events.Cause(model.QuorumLost), "too many voters were lost"+rec.Recovery.WithoutText(), math.MaxInt64
 	case s.State != model.ClusterDown || !m.HasServed || lasted < r.service.longest:
 		return
 	}
-	if r.service.longest = lasted; cause == m.Outage.Cause && !m.Outage.Time.IsZero() {
+	if r.service.longest = lasted; cause == m.Outage.Cause && !m.Outage.Time.IsZero() && !isRecovering {
 		return
 	}
 	m.Outage = events.Beginning{Time: cmp.Or(m.Outage.Time, r.service.lost), Node: r.v.Self.Instance, Cause: cause, Detail: detail}
 	if !m.HasServed {
 		m.Outage.Time = r.lastSignOfLife(rec.Recovery.Snapshot)
 		m.Outage.Detail = "no member was left to see it begin, so this is the last time at which etcd is known to have served"
+	}
+	if isRecovering && rec.Recovery.Snapshot.Final {
+		m.Outage.Cause, m.Outage.Detail = events.Cause(model.ScalingToZero), "the last voter has ended with a final backup"
 	}
 }
 

@@ -46,7 +46,7 @@ type State struct {
 
 // Etcd is what the agent's last decision knew about the events in etcd.
 type Etcd struct {
-	// Cluster is 0 while no member of this node's cluster responds.
+	// Cluster is 0 while no member responds.
 	Cluster  model.ClusterID
 	Revision int64
 	MayWrite bool
@@ -147,14 +147,15 @@ func (r *Recorder) notify() {
 // etcd allows no write to a cluster that this node has not joined, that has an alarm, or that awaits a restore.
 func (r *Recorder) etcd(s model.Summary) Etcd {
 	list := &r.v.Members.Value
-	if !r.v.Members.Known() || list.Cluster != r.state.Memory.Cluster && r.role != model.RoleWorker {
+	if !r.v.Members.Known() {
 		return Etcd{}
 	}
 	if r.role == model.RoleWorker { // there can be thousands, so they read only when an operator asks
 		return Etcd{Cluster: list.Cluster}
 	}
 	awaitsRestore := slices.ContainsFunc(r.v.Breaks, func(b model.Break) bool { return !b.Settled })
-	return Etcd{Cluster: list.Cluster, Revision: list.EventsRevision, MayWrite: s.State != model.ClusterDown && !awaitsRestore}
+	hasJoined := list.Cluster == r.state.Memory.Cluster
+	return Etcd{Cluster: list.Cluster, Revision: list.EventsRevision, MayWrite: hasJoined && s.State != model.ClusterDown && !awaitsRestore}
 }
 
 // add logs each event when this node first learns that it has ended.

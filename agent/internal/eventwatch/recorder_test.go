@@ -233,8 +233,8 @@ func TestMustNotWrite(t *testing.T) {
 		before, _ := n.State()
 		change(n)
 		n.wait(1)
-		if after, _ := n.State(); !before.Etcd.MayWrite || after.Etcd.MayWrite {
-			t.Errorf("%s: got %+v and then %+v, want writes only before", name, before.Etcd, after.Etcd)
+		if after, _ := n.State(); !before.Etcd.MayWrite || after.Etcd.MayWrite || after.Etcd.Cluster == 0 {
+			t.Errorf("%s: got %+v and then %+v, want only reads afterwards", name, before.Etcd, after.Etcd)
 		}
 	}
 }
