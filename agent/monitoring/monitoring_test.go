@@ -12,31 +12,13 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/quorumd/quorumd/test/kit/checkout"
 	"github.com/quorumd/quorumd/test/kit/long"
+	"github.com/quorumd/quorumd/test/kit/promtool"
 )
-
-// findPromtool returns the path of promtool. If promtool is not installed on this machine,
-// findPromtool uses the file that test/tools/promtool/prepare.sh has downloaded.
-func findPromtool(t *testing.T) string {
-	t.Helper()
-	if path, err := exec.LookPath("promtool"); err == nil {
-		return path
-	}
-	root, err := checkout.Root()
-	if err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(root, ".cache/promtool/promtool")
-	if _, err := os.Stat(path); err != nil {
-		t.Skip("promtool is missing; test/tools/promtool/prepare.sh downloads it")
-	}
-	return path
-}
 
 func TestAlerts(t *testing.T) {
 	long.Test(t)
-	promtool := findPromtool(t)
+	tool := promtool.Find(t)
 	// promtool reads these files, but go test does not know that. Open them here, so that go test does
 	// not use a cached result after a change.
 	for _, name := range []string{"alerts.yaml", "alerts_test.yaml", "alerts_week_test.yaml", "recorded_test.yaml"} {
@@ -48,7 +30,7 @@ func TestAlerts(t *testing.T) {
 		{"check", "rules", "alerts.yaml"},
 		{"test", "rules", "alerts_test.yaml", "alerts_week_test.yaml", "recorded_test.yaml"},
 	} {
-		if out, err := exec.CommandContext(t.Context(), promtool, args...).CombinedOutput(); err != nil {
+		if out, err := exec.CommandContext(t.Context(), tool, args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %v: %v\n%s", args, err, out)
 		}
 	}
@@ -111,7 +93,7 @@ func findPanel(t *testing.T, title string) panel {
 // TestDashboard checks that Prometheus can parse all queries of the dashboard. A test of package
 // assemble checks that the metrics in these queries exist.
 func TestDashboard(t *testing.T) {
-	promtool := findPromtool(t)
+	tool := promtool.Find(t)
 	type rule struct {
 		Record string `json:"record"`
 		Expr   string `json:"expr"`
@@ -125,11 +107,11 @@ func TestDashboard(t *testing.T) {
 			rules = append(rules, rule{fmt.Sprintf("query:%d", len(rules)), target.Expr})
 		}
 	}
-	runPromtool(t, promtool, []string{"check", "rules"}, map[string]any{"groups": []any{map[string]any{"name": "dashboard", "rules": rules}}})
+	runPromtool(t, tool, []string{"check", "rules"}, map[string]any{"groups": []any{map[string]any{"name": "dashboard", "rules": rules}}})
 }
 
 // runPromtool writes a file for promtool, and runs promtool with this file as the last argument.
-func runPromtool(t *testing.T, promtool string, args []string, content any) {
+func runPromtool(t *testing.T, tool string, args []string, content any) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "promtool.json") // JSON is valid YAML
 	out, err := json.Marshal(content)
@@ -139,7 +121,7 @@ func runPromtool(t *testing.T, promtool string, args []string, content any) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.CommandContext(t.Context(), promtool, append(args, file)...).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), tool, append(args, file)...).CombinedOutput(); err != nil {
 		t.Errorf("promtool: %v\n%s", err, out)
 	}
 }
@@ -194,7 +176,7 @@ func queryTest(name, interval, expr string, input []series, want ...sample) map[
 // TestDashboardState checks the state that the first panel shows during the recorded faults, and
 // while agents do not respond.
 func TestDashboardState(t *testing.T) {
-	promtool := findPromtool(t)
+	tool := promtool.Find(t)
 	p := findPanel(t, "State of etcd")
 	values := map[string]float64{} // by text
 	for _, m := range p.FieldConfig.Defaults.Mappings {
@@ -261,14 +243,14 @@ func TestDashboardState(t *testing.T) {
 		{`up{job="quorumd",cluster="unclear",instance="d"}`, "1x20"},
 		{`quorumd_cluster_state{job="quorumd",cluster="unclear",instance="d",state="unknown"}`, "1x20"},
 	}, state(`{cluster="off"}`, "unknown"), state(`{cluster="unclear"}`, "unknown"), state(`{cluster="works"}`, "ok")))
-	runPromtool(t, promtool, []string{"test", "rules"}, map[string]any{"rule_files": []string{}, "tests": tests})
+	runPromtool(t, tool, []string{"test", "rules"}, map[string]any{"rule_files": []string{}, "tests": tests})
 }
 
 // TestDashboardActions checks that the dashboard shows the first action of an agent. The counter of
 // an action does not exist before the first action, so increase() would return 0.
 func TestDashboardActions(t *testing.T) {
 	const labels = `action="remove-member",reason="Leaving",result="ok"`
-	runPromtool(t, findPromtool(t), []string{"test", "rules"}, map[string]any{"rule_files": []string{}, "tests": []any{
+	runPromtool(t, promtool.Find(t), []string{"test", "rules"}, map[string]any{"rule_files": []string{}, "tests": []any{
 		queryTest("first action", "15s", findPanel(t, "Actions").Targets[0].Expr, []series{
 			{`quorumd_actions_total{job="quorumd",instance="new",` + labels + `}`, "_x38 1x20"},
 			{`quorumd_actions_total{job="quorumd",instance="quiet",` + labels + `}`, "7x60"},

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/test/kit/long"
+	"github.com/quorumd/quorumd/test/kit/promtool"
 )
 
 // event is what happens to a cluster, with the pages that it must cause. All times are in seconds.
@@ -131,7 +132,7 @@ func checkPages(t *testing.T, end int, events []event) {
 				}
 				checks = append(checks, e.checks(interval, end)...)
 			}
-			runPromtool(t, findPromtool(t), []string{"test", "rules"}, map[string]any{"rule_files": []string{rules}, "evaluation_interval": seconds(interval),
+			runPromtool(t, promtool.Find(t), []string{"test", "rules"}, map[string]any{"rule_files": []string{rules}, "evaluation_interval": seconds(interval),
 				"tests": []any{map[string]any{"interval": seconds(step), "input_series": input, "promql_expr_test": checks}}})
 		})
 	}
@@ -174,5 +175,5 @@ func TestDashboardWithoutQuorum(t *testing.T) {
 		}
 		tests = append(tests, queryTest(c.name, seconds(step), findPanel(t, c.panel).Targets[0].Expr, input, sample{"{}", c.want}))
 	}
-	runPromtool(t, findPromtool(t), []string{"test", "rules"}, map[string]any{"rule_files": []string{}, "tests": tests})
+	runPromtool(t, promtool.Find(t), []string{"test", "rules"}, map[string]any{"rule_files": []string{}, "tests": tests})
 }
