@@ -137,7 +137,7 @@ func prune[K comparable, T, U any](s *factStore, all map[K]model.Fact[T], keep m
 	maps.DeleteFunc(all, func(k K, _ model.Fact[T]) bool { _, ok := keep[k]; return !ok })
 }
 
-// logSource logs a warning when a source has failed for 5 seconds (logAfter), and a message when
+// logSource logs a warning when a source has failed for a while (silenceFor), and a message when
 // the source responds again. It logs nothing if the name is empty.
 func (s *factStore) logSource(name string, err error) {
 	if name == "" {
@@ -149,7 +149,7 @@ func (s *factStore) logSource(name string, err error) {
 		}
 		return
 	}
-	if !s.failingSources.shouldLog(name, "", s.now()) {
+	if !s.failingSources.shouldLogAfter(silenceFor(err), name, "", s.now()) {
 		return
 	}
 	attrs := []any{"fact", name, "error", err}

@@ -1,7 +1,9 @@
 package agent
 
 import (
+	"errors"
 	"slices"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
@@ -18,6 +20,17 @@ func (s *factStore) logAbsence(name string, err error, isPlanned func(*model.Vie
 		}
 	}
 	s.logSource(name, err)
+}
+
+// agentStartsWithin is the time that another agent gets for its first decision, for example after an upgrade.
+const agentStartsWithin = time.Minute
+
+// silenceFor returns how long a source can fail with an error before that causes a warning.
+func silenceFor(err error) time.Duration {
+	if errors.As(err, new(interface{ Starting() })) {
+		return agentStartsWithin
+	}
+	return logAfter
 }
 
 // isAwayAsPlanned reports whether a node leaves, or uses the lock and is not overdue.

@@ -3,10 +3,12 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
@@ -64,5 +66,23 @@ func TestUploadLogOfLeavingNode(t *testing.T) {
 				t.Errorf("after %s, the lines have the levels %q, want %q", lasts, s.levels(), want)
 			}
 		})
+	}
+}
+
+// startingPeers are agents that respond, but have not decided yet.
+type startingPeers struct{}
+
+func (startingPeers) Peer(context.Context, string) (model.Peer, error) {
+	return model.Peer{}, fmt.Errorf("read status: %w", peer.ErrUndecided)
+}
+
+func TestStartingAgentLog(t *testing.T) {
+	s := newStepped()
+	s.deps.Peers = startingPeers{}
+	for i, want := range []string{"", "", "W"} {
+		if s.readPeer(t.Context(), "i-b", "10.0.0.2"); s.levels() != want {
+			t.Errorf("after %d s, the lines have the levels %q, want %q", 30*i, s.levels(), want)
+		}
+		s.clock = s.clock.Add(30 * time.Second)
 	}
 }

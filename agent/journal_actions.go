@@ -54,7 +54,7 @@ func (a *Agent) failureLevel(e endedAction, r model.Outcome) slog.Level {
 	subject := "action " + e.action.Key()
 	_, isNeverRetry := e.action.(model.Defragment)
 	isFirst := r.Failures == 1 || isNeverRetry
-	if isFirst {
+	if isFirst || waitsForWinner(e.action) && r.Failures <= lostRaces {
 		a.decisions.end(subject)
 	}
 	switch {
@@ -68,6 +68,19 @@ func (a *Agent) failureLevel(e endedAction, r model.Outcome) slog.Level {
 		return slog.LevelError
 	}
 	return slog.LevelDebug
+}
+
+// lostRaces is the failure from which the time of [warnAfter] counts, if nodes compete for an action.
+const lostRaces = 3
+
+// waitsForWinner reports whether nodes compete for an action. A node that loses can wait for minutes before
+// its next attempt, and the action does not fail during that time.
+func waitsForWinner(act model.Action) bool {
+	switch act.(type) {
+	case model.AddLearner, model.AcquireLock:
+		return true
+	}
+	return false
 }
 
 // warnAfter returns how long an action must fail to cause a warning. A request to etcd or AWS often needs

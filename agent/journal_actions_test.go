@@ -122,3 +122,17 @@ func TestSpotLeaveLog(t *testing.T) {
 		}
 	})
 }
+
+// TestLostRaceLog lets a node wait for another learner between two attempts.
+func TestLostRaceLog(t *testing.T) {
+	s, e := newStepped(), endedAction{action: model.AddLearner{}, err: errors.New("refused")}
+	var r model.Outcome
+	for _, pause := range []time.Duration{0, 2 * time.Minute, time.Second, time.Second} {
+		s.clock = s.clock.Add(pause)
+		r = r.After(s.clock, s.clock, e.err)
+		s.logEnd(e, s.clock, "failed", r)
+	}
+	if s.levels() != "I" {
+		t.Errorf("the log must have one line, and no warning: %s", s.out.lines())
+	}
+}

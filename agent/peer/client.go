@@ -34,7 +34,14 @@ var ErrStalled = errors.New("the agent responds but its main loop is stalled")
 var ErrUnreachable = errors.New("the agent cannot be reached")
 
 // ErrUndecided means that the agent responds, but its main loop has not begun.
-var ErrUndecided = errors.New("the agent is running, but has not made a decision yet")
+var ErrUndecided error = undecidedError{}
+
+type undecidedError struct{}
+
+func (undecidedError) Error() string { return "the agent is running, but has not made a decision yet" }
+
+// Starting marks the error for the journal of the agent, which does not import this package.
+func (undecidedError) Starting() {}
 
 // ErrInconclusive means that a request failed because of a certificate on either side, or because
 // only one side uses TLS. The agent itself may be healthy.
