@@ -225,6 +225,15 @@ func abandonTwo(w *world) error {
 		w.ExpectNewMember(id)
 		must(w.PowerOn(id))
 	}
+	for _, id := range ids { // Settle would take the first cluster that it meets for the new one
+		must(w.await(id+" to leave the old cluster", func() error {
+			s, err := w.Status(w.ctx, id)
+			if err == nil && uint64(s.Record.Cluster) == old {
+				return errors.New("its record still has that cluster")
+			}
+			return err
+		}))
+	}
 	get(w.Settle(w.ctx))
 	if w.Cluster() == old {
 		return errors.New("the old cluster still serves")
