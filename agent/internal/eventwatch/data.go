@@ -62,7 +62,7 @@ func (r *Recorder) Restored(cluster model.ClusterID, at time.Time, data string, 
 		}
 		r.add(ended(e, at, events.Done, "the new cluster is "+cluster.String()))
 		if servedOld := r.before.HasServed && r.before.Cluster != cluster; servedOld && stoppedAgent && !r.before.Stopped.IsZero() {
-			outage := r.own(events.Outage, r.before.Stopped, events.Operator, "etcd was stopped for a restore")
+			outage := newEvent(events.Outage, events.Beginning{Time: r.before.Stopped, Cause: events.Operator, Detail: "etcd was stopped for a restore"})
 			r.add(ended(outage, cmp.Or(r.service.since, r.v.Now), events.Done, ""))
 		}
 	})

@@ -59,7 +59,7 @@ func (r *Recorder) beginWithMachine() {
 	wasAlone := m.HasServed && len(voters) == 1 && voters[0].Member == m.Member
 	wasShutDown := r.before.Boot != r.v.Self.Boot && !r.before.Stopped.IsZero()
 	if wasAlone && wasShutDown && m.Outage.Time.IsZero() {
-		m.Outage = events.Beginning{Time: r.before.Stopped, Node: r.v.Self.Instance, Cause: events.Cause(model.Rebooting), Detail: "the machine of the only voter was down"}
+		m.Outage = events.Beginning{Time: r.before.Stopped, Cause: events.Cause(model.Rebooting), Detail: "the machine of the only voter was down"}
 	}
 	if !m.Outage.Time.IsZero() {
 		r.service.longest = r.v.Now.Sub(m.Outage.Time)
@@ -89,7 +89,7 @@ func (r *Recorder) withoutService(s model.Summary) {
 	if r.service.longest = lasted; cause == m.Outage.Cause && !m.Outage.Time.IsZero() && !isRecovering {
 		return
 	}
-	m.Outage = events.Beginning{Time: cmp.Or(m.Outage.Time, r.service.lost), Node: r.v.Self.Instance, Cause: cause, Detail: detail}
+	m.Outage = events.Beginning{Time: cmp.Or(m.Outage.Time, r.service.lost), Cause: cause, Detail: detail}
 	if !m.HasServed {
 		m.Outage.Time = r.lastSignOfLife(rec.Recovery.Snapshot)
 		m.Outage.Detail = "no member was left to see it begin, so this is the last time at which etcd is known to have served"

@@ -155,7 +155,7 @@ var stories = []struct {
 	{"the only voter reboots", func(n *node) {
 		n.view.Record.Voters, n.others = n.view.Record.Voters[:1], model.Peer{}
 		n.restart("2")
-	}, []string{"outage on i-a (cause: Rebooting), done after 1m1s", "reboot on i-a (cause: unknown), done"}},
+	}, []string{"outage (cause: Rebooting), done after 1m1s", "reboot on i-a (cause: unknown), done"}},
 	{"a defragmentation fails", func(n *node) { n.act(model.Defragment{}, errors.New("killed")) }, []string{"defragmentation on i-a (cause: free-space), failed"}},
 	{"the agent ends during one", func(n *node) { n.decide(model.Defragment{}); n.restart("1") }, []string{"defragmentation on i-a (cause: free-space), unknown"}},
 	{"a change serves, and then fails", func(n *node) {
@@ -172,25 +172,25 @@ var stories = []struct {
 			n.down(10)
 		}
 		n.view.Record.Restart.Step, n.others.ServesSince = model.StepClosed, n.view.Now
-	}, []string{"election on i-b (cause: no-leader), failed", "outage on i-a (cause: NoLeader), done after 19s", "election on i-b (cause: no-leader), done"}},
+	}, []string{"election on i-b (cause: no-leader), failed", "outage (cause: NoLeader), done after 19s", "election on i-b (cause: no-leader), done"}},
 	{"an ordinary election", func(n *node) { n.down(2) }, nil},
 	{"a node is cut off", func(n *node) { n.down(100) }, []string{"disconnection on i-a (cause: unknown), done after 1m40s"}},
 	{"it stays cut off after an outage, and the clocks differ", func(n *node) {
 		n.others.ServesSince, n.others.Clock.Value.Ahead = n.view.Now.Add(time.Hour+31*time.Second), time.Hour
 		n.down(100)
-	}, []string{"outage on i-a (cause: NoLeader), done after 30s", "disconnection on i-a (cause: unknown), done after 1m10s"}},
-	{"earlier releases cannot confirm an outage", func(n *node) { n.down(100); n.others.ServesSince = time.Time{} }, []string{"outage on i-a (cause: NoLeader), unknown"}},
+	}, []string{"outage (cause: NoLeader), done after 30s", "disconnection on i-a (cause: unknown), done after 1m10s"}},
+	{"earlier releases cannot confirm an outage", func(n *node) { n.down(100); n.others.ServesSince = time.Time{} }, []string{"outage (cause: NoLeader), unknown"}},
 	{"an outage outlasts the agent", func(n *node) {
 		n.down(30)
 		n.others.ServesSince = n.view.Now.Add(time.Minute)
 		n.restart("1")
-	}, []string{"outage on i-a (cause: NoLeader), done after 1m29s"}},
+	}, []string{"outage (cause: NoLeader), done after 1m29s"}},
 	{"a restore", func(n *node) {
 		n.restart("1")
 		n.Restored(8, n.view.Now, "a file", true)
 		n.restart("1")
 		n.Restored(8, n.view.Now, "a file", true)
-	}, []string{"outage on i-a (cause: operator), done after 1m1s", "restore on i-a (cause: operator), done: a file"}},
+	}, []string{"outage (cause: operator), done after 1m1s", "restore on i-a (cause: operator), done: a file"}},
 }
 
 func TestStories(t *testing.T) {
