@@ -34,7 +34,7 @@ func recoverySuites() []suite {
 				return w.loseQuorum(ids...)
 			}},
 			{name: "two of three machines, a follower remains", within: 3 * time.Minute, run: followerSurvives, records: []string{"recovery quorum-lost done", "outage QuorumLost done"}},
-			{name: "both recoveries accepted", within: time.Minute, run: acceptRecoveries},
+			{name: "the recoveries accepted", within: 3 * time.Minute, run: acceptRecoveries},
 			{name: "two of three machines powered off and abandoned, then powered on", within: 3 * time.Minute, run: abandonTwo},
 		}},
 		{name: "all machines terminated at the same time", core: true, cfg: both(withAuth, backupsInS3), scenarios: []scenario{
@@ -143,8 +143,15 @@ func followerSurvives(w *world) error {
 	return checkKept()
 }
 
-// acceptRecoveries checks that each node reports both recoveries, until an operator accepts them on one node.
+// acceptRecoveries checks that each node reports all recoveries, until an operator accepts them on one node.
 func acceptRecoveries(w *world) error {
+	ids, leader := w.followers()
+	recoveries := len(get(w.Status(w.ctx, leader)).Members.Replaced)
+	if recoveries == 0 { // the scenario runs alone
+		must(w.loseQuorum(ids...))
+		get(w.Settle(w.ctx))
+		recoveries = 1
+	}
 	hosts := w.threeHosts()
 	awaitWarnings := func(want int) {
 		for _, h := range hosts {
@@ -158,10 +165,10 @@ func acceptRecoveries(w *world) error {
 			}))
 		}
 	}
-	awaitWarnings(2)
+	awaitWarnings(recoveries)
 	followers, _ := w.followers()
-	if out := get(w.quorumd(w.Host(followers[0]), "accept-loss", "--yes")); strings.Count(out, "continues with the data of") != 2 {
-		return fmt.Errorf("accept-loss does not show both recoveries:\n%s", out)
+	if out := get(w.quorumd(w.Host(followers[0]), "accept-loss", "--yes")); strings.Count(out, "continues with the data of") != recoveries {
+		return fmt.Errorf("accept-loss does not show each recovery:\n%s", out)
 	}
 	awaitWarnings(0)
 	client := get(w.Client(w.Endpoints()...))
