@@ -35,7 +35,18 @@ func (a *Agent) observeVitals(ctx context.Context) {
 		s.Term, s.Leads = h.Term, h.Leader == h.Member && h.Leader != 0
 	}
 	s.Committed = highestCommitted(&v)
-	put(a.facts, "", &a.facts.View.Vitals, a.vitals.Add(s), s.At, nil)
+	signs := a.vitals.Add(s)
+	if isRemoved(&v, s.Member) { // etcd then ends, and it panics if it gets a request for its status first
+		signs.Exits = model.Exits{}
+	}
+	put(a.facts, "", &a.facts.View.Vitals, signs, s.At, nil)
+}
+
+// isRemoved reports whether this node has removed a member, or waits for the response to its first attempt.
+func isRemoved(v *model.View, member model.MemberID) bool {
+	key := model.RemoveMember{Member: member}.Key()
+	isUnderWay := v.InFlight != nil && v.InFlight.Action.Key() == key
+	return v.Outcomes[key].Done() || isUnderWay && v.Outcomes[key].Failures == 0
 }
 
 // isPlanned reports whether etcd is being started, stopped or defragmented.
