@@ -27,7 +27,9 @@ func memberEvent(kind events.Kind, cluster model.ClusterID, b events.Beginning) 
 func (r *Recorder) watchOwnMember() {
 	rec, m := r.record(), &r.state.Memory
 	if isNew := rec.Member != m.Member || rec.Cluster != m.Cluster; isNew && rec.Member != 0 {
-		r.add(memberEvent(events.Join, rec.Cluster, events.Beginning{Time: r.v.Now, Node: rec.Instance, Member: rec.Member, Cause: causeOfJoin(rec, m.Cluster)}))
+		if recovers := rec.Recovery.Open() && rec.Recovery.LeftTo == "" && m.HasServed; !recovers { // the survivor has never left
+			r.add(memberEvent(events.Join, rec.Cluster, events.Beginning{Time: r.v.Now, Node: rec.Instance, Member: rec.Member, Cause: causeOfJoin(rec, m.Cluster)}))
+		}
 		m.Member, m.Cluster = rec.Member, rec.Cluster
 	}
 	if notice := rec.Terminating; notice != nil && rec.Member != 0 {

@@ -6,7 +6,6 @@
 package eventwatch
 
 import (
-	"context"
 	"log/slog"
 	"maps"
 	"slices"
@@ -33,6 +32,8 @@ type Memory struct {
 	HasServed bool `json:"has_served,omitempty"`
 	// Stopped is when the last agent has stopped. It is zero after a crash.
 	Stopped time.Time `json:"stopped,omitzero"`
+	// LoggedOutage is the end of the last outage in the log.
+	LoggedOutage time.Time `json:"logged_outage,omitzero"`
 	// Outage is zero unless the cluster does not serve this node.
 	Outage events.Beginning `json:"outage,omitzero"`
 }
@@ -60,6 +61,7 @@ type Recorder struct {
 	mu      sync.Mutex
 	state   State
 	running events.List
+	outages events.List
 	changed chan struct{}
 
 	// v is the view of the last decision, and before is the memory of the last agent.
@@ -118,6 +120,7 @@ func (r *Recorder) Decided(v *model.View, d *model.Decision) {
 		for _, e := range r.running {
 			r.watchEnd(e, d)
 		}
+		r.logOutages()
 		r.state.Etcd = r.etcd(d.Summary)
 		maps.DeleteFunc(r.waits, func(_ string, w wait) bool { return w.view != v })
 	})
@@ -158,7 +161,6 @@ func (r *Recorder) etcd(s model.Summary) Etcd {
 	return Etcd{Cluster: list.Cluster, Revision: list.EventsRevision, MayWrite: hasJoined && s.State != model.ClusterDown && !awaitsRestore}
 }
 
-// add logs each event when this node first learns that it has ended.
 func (r *Recorder) add(news ...events.Event) {
 	old, all := r.state.Events, r.state.Events.With(news...)
 	if slices.Equal(old, all) {
@@ -166,29 +168,13 @@ func (r *Recorder) add(news ...events.Event) {
 	}
 	r.setEvents(all)
 	r.notify()
-	since := r.state.Memory.Since
-	for _, e := range all {
-		if e.IsRunning() || since.IsZero() || e.Ended.Before(since) {
-			continue
-		}
-		if was, known := old.Find(e); !known || was.IsRunning() {
-			r.logEvent(e)
-		}
-	}
+	r.logEnded(old)
 }
 
 func (r *Recorder) setEvents(all events.List) {
 	r.state.Events = all
 	r.running = slices.DeleteFunc(slices.Clone(all), func(e events.Event) bool { return !e.IsRunning() })
-}
-
-func (r *Recorder) logEvent(e events.Event) {
-	level := slog.LevelInfo
-	if e.IsTrouble() {
-		level = slog.LevelWarn
-	}
-	r.log.Log(context.Background(), level, "event", "event", e.Kind, "node", e.Subject(), "cause", e.Cause, "outcome", e.Outcome,
-		"began", e.Time.Format(time.RFC3339), "seconds", e.Took(e.Ended).Seconds(), "detail", e.Details(), "event_id", e.ID)
+	r.outages = slices.DeleteFunc(slices.Clone(all), func(e events.Event) bool { return e.Kind != events.Outage })
 }
 
 // addOnce is for an event that each decision shows again.

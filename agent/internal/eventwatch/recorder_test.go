@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/events"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -185,6 +186,21 @@ var stories = []struct {
 		n.others.ServesSince = n.view.Now.Add(time.Minute)
 		n.restart("1")
 	}, []string{"outage (cause: NoLeader), done after 1m29s"}},
+	{"the survivor recovers the cluster", func(n *node) {
+		n.view.Record.Recovery, n.others = &model.Recovery{Lost: 7}, model.Peer{}
+		n.down(20)
+		n.view.Record.Member, n.view.Record.Cluster = 0xd, 8
+		n.down(5)
+		n.view.Record.Recovery.Done = n.view.Now
+		n.view.Members.Value = model.MemberList{Cluster: 8, Reports: []model.RecoveryReport{{Lost: 7, Text: "3 entries are missing"}}}
+	}, []string{"outage (cause: QuorumLost), done after 25s", "recovery on i-a (cause: quorum-lost), done: 3 entries are missing"}},
+	{"another node has seen the outage earlier", func(n *node) {
+		began := n.view.Now.Add(-3 * time.Second)
+		n.others = model.Peer{}
+		n.down(30)
+		n.wait(5)
+		n.Learn(events.List{ended(newEvent(events.Outage, events.Beginning{Time: began, Cause: "NoLeader"}), n.view.Now, events.Done, "")})
+	}, []string{"outage (cause: NoLeader), done after 34s"}},
 	{"a restore", func(n *node) {
 		n.restart("1")
 		n.Restored(8, n.view.Now, "a file", true)
@@ -205,7 +221,9 @@ func TestStories(t *testing.T) {
 			n.wait(60)
 			var got []string
 			for _, e := range s.Shown() {
-				got = append(got, e.Text())
+				if got = append(got, e.Text()); !strings.Contains(n.journal.String(), e.ID) {
+					t.Errorf("the journal lacks the id of %s", e.Text())
+				}
 			}
 			if !slices.EqualFunc(got, story.want, strings.HasPrefix) || strings.Contains(fmt.Sprint(s), "secret") {
 				t.Errorf("the events are\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(story.want, "\n"))
