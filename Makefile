@@ -244,6 +244,17 @@ clients: etcd
 	@test/world/clients/prepare.sh >/dev/null || { test $$? = 3; exit; }; \
 	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 40m -v $(or $(only),-run '^TestClients') ./test/e2e -stages '$(STAGES)'
 
+# Lets two real Prometheus servers watch a cluster through 40 minutes of events, for two seeds at the same time.
+# SCENES selects some of the events. For example: make soak RUN=TestSoak/1 SCENES=spot,majority
+# The hosts' disks are in SOAK_DISKS, because a slow sync of a shared disk would be an event of its own.
+SOAK_DISKS ?= /dev/shm
+.PHONY: soak
+soak: etcd
+	@test/world/moto/prepare.sh >/dev/null || { test $$? = 3; exit; }; \
+	prometheus=$$(test/tools/unpack.sh prometheus prometheus promtool) && \
+	$(TEST) $(TAGS),e2e,systems -vet=off -count=1 -parallel 2 -timeout 90m -v -exec 'env TMPDIR=$(SOAK_DISKS) QUORUMD_LAB_ENV=GOMAXPROCS=1' \
+		$(or $(only),-run '^TestSoak$$') ./test/e2e -prometheus "$$prometheus" -scenes '$(SCENES)'
+
 # Uploads, checks and restores backups with a real MinIO, in a network namespace that has only loopback.
 # conda.sh exits with 3 if micromamba is not installed. The check is then skipped.
 .PHONY: minio-check

@@ -43,6 +43,7 @@
 // The kit of helpers:
 //
 //	test/kit/fleetcheck         the scenarios and checks for a whole group, on both kinds of hosts
+//	test/kit/soakjudge          compares pages, events and journals with what happened in make soak
 //	test/kit/result             the kinds of failures, which the runner treats differently
 //	test/kit/seeds              fixes the random choices of a test
 //	test/kit/long               keeps long tests out of make test

@@ -91,17 +91,26 @@ func (f *Fleet) dump() {
 	if err := f.Examine(f.Writer); err != nil {
 		result.Error(f.t, err)
 	}
-	root, err := checkout.Root()
+	dir, err := emptyCacheDir("e2e", strings.ReplaceAll(f.t.Name(), "/", "_"))
 	if err != nil {
 		f.t.Error(err)
 		return
 	}
-	dir := filepath.Join(root, ".cache/e2e", strings.ReplaceAll(f.t.Name(), "/", "_"))
-	_ = os.RemoveAll(dir) // remove the files of an earlier run
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		f.t.Error(err)
-		return
+	f.t.Logf("journals and events: %s\n%s", dir, f.saveLogs(dir))
+}
+
+// emptyCacheDir creates a directory below .cache, without the files of an earlier run.
+func emptyCacheDir(suite, name string) (string, error) {
+	root, err := checkout.Root()
+	if err != nil {
+		return "", err
 	}
+	dir := filepath.Join(root, ".cache", suite, name)
+	return dir, errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755))
+}
+
+// saveLogs writes the journals of all hosts and the group's events to a directory. It returns these events.
+func (f *Fleet) saveLogs(dir string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	var events strings.Builder
@@ -128,5 +137,5 @@ func (f *Fleet) dump() {
 			save(id+"."+strings.TrimSuffix("journal."+unit, "."), data, err)
 		}
 	}
-	f.t.Logf("journals and events: %s\n%s", dir, events.String())
+	return events.String()
 }

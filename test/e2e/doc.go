@@ -118,6 +118,9 @@
 // TestClients (make clients) also has this tag. It runs real clients of etcd, see package clients.
 // TestClientsPatroniRestore follows the steps of docs/clients.md for a restore under two nodes of Patroni.
 //
+// TestSoak (make soak) has the tag systems, too. Two real Prometheus servers watch a cluster through 40 minutes of
+// events. Package soakjudge judges their pages, the output of quorumd events, and the journals.
+//
 // The tests with the build tag packages (make package-check) install the agent without user-data.
 // They read their commands from the manual. TestStatic follows docs/take-over.md with Debian's unit for
 // etcd, and without the emulated AWS. In TestStaticOwnURLs, TestStaticListedURLs and TestStaticSRV,

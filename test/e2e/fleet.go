@@ -30,11 +30,14 @@ import (
 
 // Config configures a fleet. The zero value is a group of three instances.
 type Config struct {
+	Name  string        // of the group and its cluster; default "etcd"
 	Etcd  string        // minor version, a directory of test/etcd; default "3.6"
 	Agent string        // lines for /etc/quorumd/quorumd.yaml
 	Hook  time.Duration // heartbeat timeout of the launch hook and the terminate hook; default 1 min
 	IPv6  bool          // whether the hosts have only IPv6 addresses
 	Size  int           // desired capacity; default 3
+	// UsualLog leaves log.level at its default, instead of debug.
+	UsualLog bool
 	// Bucket is the name of a bucket in S3 for hosts without a System. If it is empty, they have no S3.
 	Bucket string
 	// NewAddresses gives each instance an address that no earlier instance had. So no machine responds
@@ -58,6 +61,9 @@ type Config struct {
 }
 
 func (c *Config) setDefaults() {
+	if c.Name == "" {
+		c.Name = group
+	}
 	if c.Etcd == "" {
 		c.Etcd = "3.6"
 	}
@@ -72,7 +78,7 @@ func (c *Config) setDefaults() {
 const (
 	agentUnit, etcdUnit = "quorumd.service", "etcd-member.service"
 
-	group  = "etcd" // name of every fleet's Auto Scaling group
+	group  = "etcd" // default name of a fleet's Auto Scaling group
 	region = "eu-central-1"
 )
 
@@ -154,7 +160,7 @@ func New(t *testing.T, cfg Config) *Fleet {
 		t.Logf("the writer had %d acknowledged writes, and the longest time between two of them was %.2fs", f.Writer.Acked(), f.Writer.LongestStall().Seconds())
 	})
 	if err := f.Cloud.AddGroup(fakeaws.GroupConfig{
-		Name: group, Max: 7, Desired: cfg.Size, UserData: string(userData),
+		Name: cfg.Name, Max: 7, Desired: cfg.Size, UserData: string(userData),
 		Hooks: []fakeaws.Hook{
 			{Name: "quorumd-launch", Transition: fakeaws.Launching, HeartbeatTimeout: cfg.Hook},
 			{Name: "quorumd-terminate", Transition: fakeaws.Terminating, HeartbeatTimeout: cfg.Hook},
@@ -180,7 +186,7 @@ func (f *Fleet) startCloud() {
 	if err != nil {
 		result.Fatal(f.t, err)
 	}
-	f.Observer = &fleetcheck.Observer{Machines: f, Cloud: cloud, ClusterName: group}
+	f.Observer = &fleetcheck.Observer{Machines: f, Cloud: cloud, ClusterName: f.cfg.Name}
 	f.t.Cleanup(func() {
 		f.mu.Lock()
 		f.abrupt = true // a shutdown takes time, and nothing checks it any more
@@ -356,12 +362,16 @@ func (f *Fleet) ClientURL(inst fakeaws.Instance) string {
 // Client returns an etcd client that connects through the lab's network. The caller must close the
 // client.
 func (f *Fleet) Client(endpoints ...string) (*clientv3.Client, error) {
+	return f.clientWith(endpoints)
+}
+
+func (f *Fleet) clientWith(endpoints []string, options ...grpc.DialOption) (*clientv3.Client, error) {
 	return clientv3.New(clientv3.Config{
 		Endpoints: endpoints,
 		TLS:       f.cfg.TLS,
 		// DialTimeout limits clientv3.New, because a machine that is off never responds.
 		DialTimeout:          2 * time.Second,
-		DialOptions:          []grpc.DialOption{grpc.WithContextDialer(f.Lab.DialGRPC)},
+		DialOptions:          append(options, grpc.WithContextDialer(f.Lab.DialGRPC)),
 		DialKeepAliveTime:    2 * time.Second, // a machine without power does not close its connections
 		DialKeepAliveTimeout: 2 * time.Second,
 		// The client must not log, because many calls fail during these tests.

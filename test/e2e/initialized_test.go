@@ -17,14 +17,14 @@ const (
 	dnsName     = "etcd.quorumd.internal"
 )
 
-// newIssued creates a fleet whose agents issue the certificates, with the CA in caParameter.
+// newIssued creates a fleet whose agents issue the certificates, with the CA in the parameter that quorumd init chooses.
 func newIssued(t *testing.T, cfg Config) *Fleet {
 	t.Helper()
 	var fleet atomic.Pointer[Fleet]
 	cfg.TLS = testca.Client("application", func() ([]*testca.CA, error) {
 		text := ""
 		if f := fleet.Load(); f != nil {
-			text = f.Cloud.Parameter(caParameter)
+			text = f.Cloud.Parameter("/quorumd/" + f.cfg.Name + "/ca")
 		}
 		ca, err := testca.Parse([]byte(text)) // fails until an agent has created the CA
 		return []*testca.CA{ca}, err

@@ -49,10 +49,14 @@ func (f *Fleet) userData() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	config := f.cfg.Agent
+	if !f.cfg.UsualLog {
+		config = "log: {level: debug}\n" + config
+	}
 	return cloudconfig.Render(cloudconfig.CloudInit, cloudconfig.Options{
 		Binary: cloudconfig.Download{URL: "file:///srv/quorumd", SHA256: agent},
 		Etcd:   cloudconfig.Download{URL: "file:///srv/etcd", SHA256: etcd},
-		Config: []byte("log: {level: debug}\n" + f.cfg.Agent),
+		Config: []byte(config),
 	})
 }
 

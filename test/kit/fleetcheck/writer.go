@@ -74,6 +74,13 @@ func (w *Writer) Acked() int {
 	return len(w.acked)
 }
 
+// Times returns the times of all acknowledgements so far, the oldest first.
+func (w *Writer) Times() []time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.times)
+}
+
 // Failed returns the number of writes that failed so far.
 func (w *Writer) Failed() int {
 	w.mu.Lock()

@@ -257,9 +257,9 @@ func (h *Host) Exec(ctx context.Context, argv ...string) ([]byte, error) {
 }
 
 // Journal returns what a unit has logged during all boots. If unit is "", Journal returns the logs
-// of all units. The host can be on or off.
-func (h *Host) Journal(ctx context.Context, unit string) ([]byte, error) {
-	argv := []string{"journalctl", "--no-pager", "--quiet", "--output=short-iso-precise"}
+// of all units. The host can be on or off. flags are further flags of journalctl.
+func (h *Host) Journal(ctx context.Context, unit string, flags ...string) ([]byte, error) {
+	argv := append([]string{"journalctl", "--no-pager", "--quiet", "--output=short-iso-precise"}, flags...)
 	if unit != "" {
 		argv = append(argv, "--unit="+unit)
 	}

@@ -1,0 +1,90 @@
+package soakjudge
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func minute(n int) time.Time { return time.Date(2026, 1, 1, 0, n, 0, 0, time.UTC) }
+
+func minutes(from, to int) Span { return Span{minute(from), minute(to)} }
+
+// truthful returns the record of a Spot notice and two recoveries, with right reports.
+func truthful() Record {
+	r := Record{
+		Now: minute(40),
+		Scenes: []Scene{
+			{Span: minutes(1, 9), Name: "spot"},
+			{Span: minutes(10, 25), Name: "all", Incident: minutes(10, 19), Lost: 5},
+			{Span: minutes(30, 39), Name: "majority", Incident: minutes(30, 31)},
+		},
+		Recoveries: []Recovery{{minutes(10, 22)}, {minutes(30, 35)}},
+		Injected:   []Injected{{Span: minutes(1, 9), Kind: "leave", Node: "a", Cause: "spot-interruption", Detail: "notice"}},
+		Nodes: []Node{
+			{Name: "b", InService: minutes(0, 10), Journal: []Line{{EventID: "1"}}},
+			{Name: "c", InService: minutes(19, 40), Events: []Event{
+				{ID: "1", Kind: "leave", Node: "a", Cause: "spot-interruption", Detail: "a notice", Outcome: "done", Time: minute(2), Ended: minute(3)},
+				{ID: "2", Kind: outage, Outcome: "done", Time: minute(10), Ended: minute(18)},
+			}},
+		},
+	}
+	for t := minute(0); t.Before(r.Now); t = t.Add(time.Second) {
+		if !minutes(10, 18).has(t) {
+			r.Writes = append(r.Writes, t)
+		}
+	}
+	for _, interval := range []time.Duration{15 * time.Second, time.Minute} {
+		r.Servers = append(r.Servers, Server{Interval: interval, Pages: []Series{
+			{Span: minutes(13, 16), Name: "EtcdStateUnknown"}, {Span: minutes(16, 19), Name: "EtcdDown"},
+			{Span: minutes(19, 23), Name: LossPage}, {Span: minutes(32, 36), Name: LossPage},
+		}})
+	}
+	return r
+}
+
+func TestViolations(t *testing.T) {
+	var r Record
+	var slow *Server
+	var gone, alive *Node
+	for _, c := range []struct {
+		name   string
+		change func()
+		want   string
+	}{
+		{"right reports", func() {}, ""},
+		{"only one server pages", func() { slow.Pages = slow.Pages[2:] }, "missing page"},
+		{"a late page", func() { slow.Pages[0].From = minute(15) }, "missing page"},
+		{"a page resolves in the outage", func() { slow.Pages[0].To = minute(15) }, "page ended early"},
+		{"no page for the second recovery", func() { slow.Pages = slow.Pages[:3] }, "missing page"},
+		{"a loss resolves by itself", func() { slow.Pages[2].To = minute(20) }, "page ended early"},
+		{"an accepted loss keeps paging", func() { slow.Pages[2].To = minute(29) }, "false page"},
+		{"a routine event pages", func() { slow.Pages = append(slow.Pages, Series{Span: minutes(3, 4), Name: "EtcdAtRisk"}) }, "false page"},
+		{"a routine event loses a write", func() { r.Scenes[0].Lost = 1 }, "silent loss"},
+		{"a routine event stops etcd", func() { r.Writes = slices.DeleteFunc(r.Writes, minutes(2, 3).has) }, "routine outage, missing event"},
+		{"another cause", func() { alive.Events[0].Cause = "termination" }, "wrong cause"},
+		{"no detail", func() { alive.Events[0].Detail = "" }, "wrong cause"},
+		{"no end", func() { alive.Events[0].Outcome = "running" }, "wrong outcome"},
+		{"another node", func() { alive.Events[0].Node = "b" }, "missing event, false event"},
+		{"no events", func() { alive.Events = []Event{} }, "missing event, missing event"},
+		{"each event twice", func() { alive.Events = slices.Repeat(alive.Events, 2) }, "false event, false event"},
+		{"a shortened outage", func() { alive.Events[1].Time = minute(16) }, "missing event, false event"},
+		{"no line", func() { gone.Journal = nil }, "wrong journal"},
+		{"two lines", func() { gone.Journal = slices.Repeat(gone.Journal, 2) }, "wrong journal"},
+		{"a leave counts as a crash", func() { slow.Crashes = []Series{{Span: minutes(3, 4), Node: "a"}} }, "false crash"},
+		{"several faults", func() { slow.Pages, alive.Events[0].Cause = nil, "" }, "missing page, missing page, missing page, wrong cause"},
+	} {
+		r = truthful()
+		slow, gone, alive = &r.Servers[1], &r.Nodes[0], &r.Nodes[1]
+		c.change()
+		var kinds []string
+		for _, v := range r.Violations() {
+			kind, _, _ := strings.Cut(v, ":")
+			kinds = append(kinds, kind)
+		}
+		if strings.Join(kinds, ", ") != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, r.Violations(), c.want)
+		}
+	}
+}
