@@ -6,6 +6,8 @@ go 1.26.0
 tool honnef.co/go/tools/cmd/staticcheck
 
 require (
+	// Encrypts backups, in a format that the command age also reads.
+	filippo.io/age v1.3.2
 	// Reads the settings of Zincati and of container runtimes.
 	github.com/BurntSushi/toml v1.4.1-0.20240526193622-a339e1f7089c
 	// Tests: checks that histories of the lock are linearizable.
@@ -74,6 +76,7 @@ require (
 )
 
 require (
+	filippo.io/hpke v0.4.0 // indirect
 	github.com/aws/aws-sdk-go-v2/aws/protocol/eventstream v1.7.26 // indirect
 	github.com/aws/aws-sdk-go-v2/internal/configsources v1.5.10 // indirect
 	github.com/aws/aws-sdk-go-v2/internal/endpoints/v2 v2.8.10 // indirect

@@ -68,6 +68,7 @@
 //
 //	agent/internal/backupjobs        uploads the snapshots and the log of this node's member
 //	agent/backup                     stores snapshots and the log in S3 or in a directory
+//	agent/backupkey                  the keys that encrypt backups
 //	agent/reserve                    keeps quorumd's files from taking the space that etcd or a kubelet needs
 //	agent/internal/kubelet           the directories of this machine's kubelet, and its limits for evictions
 //	agent/internal/succession        where a replaced cluster has ended, and whether that is proven

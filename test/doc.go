@@ -55,6 +55,7 @@
 //	test/kit/promtool           finds promtool
 //	test/kit/reference          keeps the generated parts of the manual equal to the code
 //	test/kit/awswords           finds words about AWS, which the platform static must not show
+//	test/kit/plaintext          searches stored files for a text, also in compressed data
 //	test/kit/ownmounts          runs a test in a mount namespace of its own
 //	test/kit/ports              reserves addresses and ports
 //	test/kit/testca             creates certificates

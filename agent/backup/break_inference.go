@@ -84,6 +84,9 @@ func (s *Store) firstFallOfLog(ctx context.Context, ranges []LogRange) (time.Tim
 		}
 		same := false // two agents with different clocks can upload the same entries to two ranges
 		err := s.ReadLog(ctx, earlier, first.Last.Index, func(e logentry.Entry) bool { same = e.Sum() == first.Sum; return false })
+		if LacksKey(err) {
+			same, err = s.canContain(ctx, earlier, first)
+		}
 		if err != nil && !errors.Is(err, ErrLogDamaged) {
 			return time.Time{}, err
 		}
@@ -92,6 +95,21 @@ func (s *Store) firstFallOfLog(ctx context.Context, ranges []LogRange) (time.Tim
 		}
 	}
 	return time.Time{}, nil
+}
+
+// canContain reports whether the names in a range allow that it has the last entry of a segment. So lists and
+// deletions work without a key.
+func (s *Store) canContain(ctx context.Context, r LogRange, other Segment) (can bool, _ error) {
+	want := other.Last
+	err := s.walk(ctx, r, want.Index, few, func(g Segment) bool {
+		if can = g.Sum == other.Sum; g.Last.Index > want.Index {
+			// Each entry adds at most one revision.
+			added := g.Last.Revision - want.Revision
+			can = want.Term <= g.Last.Term && (g.Last.Revision == 0 || added >= 0 && uint64(added) <= g.Last.Index-want.Index)
+		}
+		return false
+	})
+	return can, err
 }
 
 // maxFalls limits the reads in a copy of a store, whose files have their times in any order.

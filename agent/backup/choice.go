@@ -82,7 +82,8 @@ func (s *Store) preferConfirmed(ctx context.Context, found []file, newest Snapsh
 		return newest
 	}
 	// A recovery needs proof that the voters in the description are gone, so they must be the same, too.
-	if c, err := s.description(ctx, name); err == nil && c.Users.Same(newest.Users) && slices.Equal(c.Voters, newest.Voters) {
+	// So must the keys, because an operator can have only the newest one.
+	if c, err := s.description(ctx, name); err == nil && c.Users.Same(newest.Users) && slices.Equal(c.Voters, newest.Voters) && slices.Equal(c.Recipients, newest.Recipients) {
 		return c.confirmed()
 	}
 	return newest

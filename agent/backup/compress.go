@@ -3,48 +3,16 @@ package backup
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"path"
-	"strings"
 	"sync/atomic"
 
 	"github.com/klauspost/compress/zstd"
-
-	"github.com/quorumd/quorumd/agent/model"
 )
 
 // compressedSuffix ends the name of the file with the data of a compressed snapshot.
 const compressedSuffix = dataSuffix + ".zst"
-
-// dataFile returns the name of the file with the snapshot's data.
-func (s Snapshot) dataFile() string {
-	if s.Compressed() {
-		return s.Name + compressedSuffix
-	}
-	return s.Name + dataSuffix
-}
-
-// writeCompressed stores the files of a compressed snapshot, except its description. It returns the
-// size of the compressed data.
-//
-// It also stores a note under the name of an uncompressed snapshot. Agents that cannot read a
-// compressed snapshot ignore a description without that file, so they would restore an older
-// snapshot as the newest one. With the note, they read the description, and refuse its format.
-func (s *Store) writeCompressed(ctx context.Context, name string, r io.Reader, use model.DiskUse) (int64, error) {
-	c, err := newCompressor(r)
-	if err != nil {
-		return 0, err
-	}
-	if err := s.writeData(ctx, name+compressedSuffix, c, use); err != nil {
-		return 0, err
-	}
-	note := "This backup is compressed: its data is in " + path.Base(name) + compressedSuffix + "\n" +
-		"Keep this file. Without it, an older quorumd would take an older backup for the newest one.\n"
-	return c.size, s.files.write(ctx, name+dataSuffix, strings.NewReader(note))
-}
 
 // compressor reads from r, and returns the data as one zstd stream. It returns an error of r instead
 // of the end of the stream, so that a damaged snapshot is never stored.

@@ -120,7 +120,7 @@ func TestCompressedDownloadFails(t *testing.T) {
 
 func TestUnknownCompression(t *testing.T) {
 	for fields, want := range map[string]string{
-		`"version": 3`: "format 3 is not supported",
+		`"version": 4`: "format 4 is not supported",
 		`"version": 2, "compression": "lz4", "compressed_size": 5`: `the compression "lz4" is not supported`,
 		`"version": 2, "compression": "zstd"`:                      "the compressed size 0 is invalid",
 	} {

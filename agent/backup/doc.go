@@ -2,8 +2,10 @@
 //
 // The files of a store are:
 //
-//	snapshots/<cluster id>/<revision>-<random>.db     a snapshot, or a note if it is compressed
+//	snapshots/<cluster id>/<revision>-<random>.db     a snapshot, or a note if its data has another name
 //	snapshots/<cluster id>/<revision>-<random>.db.zst a compressed snapshot
+//	snapshots/<cluster id>/<revision>-<random>.db.age, .db.zst.age
+//	                                                  an encrypted snapshot, see encrypt.go
 //	snapshots/<cluster id>/<revision>-<random>.json   its description, written last
 //	snapshots/<cluster id>/<revision>-<random>.confirmed
 //	                                                  a later comparison has confirmed its data

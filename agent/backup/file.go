@@ -9,7 +9,7 @@ import (
 // SplitName splits the name or the URL of a snapshot, or of one of its files, into the store's URL and
 // the snapshot's name. The URL is empty if text is only a name. ok is false for any other text.
 func SplitName(text string) (storeURL, name string, ok bool) {
-	for _, suffix := range []string{compressedSuffix, dataSuffix, manifestSuffix, confirmedSuffix} {
+	for _, suffix := range append([]string{manifestSuffix}, dataSuffixes...) {
 		if rest, found := strings.CutSuffix(text, suffix); found {
 			text = rest
 			break

@@ -30,7 +30,7 @@ import (
 //
 // The content is a zstd stream of a segmentHeader as one line of JSON, the entries (see
 // [logentry.Entry.Append]), and the SHA-256 of both. A later format must keep the names, the first line
-// and the checksum, so that this release can refuse it.
+// and the checksum, so that this release can refuse it. encrypt.go has such a format.
 
 const (
 	logDir         = "log/"
@@ -93,6 +93,9 @@ const (
 	maxSegment       = 32 << 20
 	maxStoredSegment = 4 << 20
 )
+
+// maxUnpacked limits the memory for a wrong file.
+const maxUnpacked = 2*maxSegment + logentry.MaxData
 
 // maxSealed limits the segments of one upload, because they share its timeout.
 const maxSealed = 8
@@ -177,7 +180,11 @@ func (w *LogWriter) Flush(ctx context.Context) error {
 		return err
 	}
 	for _, g := range w.sealed {
-		if err := w.store.writeData(ctx, g.path, g.data, model.ExtraFile); err != nil {
+		data, err := w.store.encryptSegment(ctx, g.data, w.encoder)
+		if err == nil {
+			err = w.store.writeData(ctx, g.path, data, model.ExtraFile)
+		}
+		if err != nil {
 			return fmt.Errorf("upload the log: %w", err)
 		}
 	}
@@ -192,6 +199,9 @@ func (s *Store) readSegment(ctx context.Context, r LogRange, g Segment, buffer *
 		return fmt.Errorf("%w: %s %s", ErrLogDamaged, g.file.name, fmt.Sprintf(format, args...))
 	}
 	data, err := s.unpack(ctx, g.file.name, buffer)
+	if err == nil {
+		data, err = s.decryptSegment(ctx, data)
+	}
 	switch {
 	case errors.Is(err, ErrDamaged):
 		return nil, "", damaged("was cut or changed")
@@ -236,7 +246,7 @@ func (s *Store) unpack(ctx context.Context, name string, buffer *bytes.Buffer) (
 	}
 	defer d.Close()
 	buffer.Reset()
-	if _, err := buffer.ReadFrom(newChecker(io.LimitReader(d, 2*maxSegment+logentry.MaxData))); err != nil {
+	if _, err := buffer.ReadFrom(newChecker(io.LimitReader(d, maxUnpacked))); err != nil {
 		return nil, err
 	}
 	return buffer.Bytes()[:buffer.Len()-sha256.Size], nil

@@ -39,6 +39,8 @@ type Snapshot struct {
 	SHA256 string
 	// CompressedSize is the size of the compressed file in bytes, or 0 without compression.
 	CompressedSize int64
+	// Recipients are the public keys for which the snapshot is encrypted, that of the nodes first. A plain one has none.
+	Recipients []string
 	// Etcd is the version of etcd that made the snapshot.
 	Etcd   string
 	Voters []model.Voter
@@ -79,6 +81,7 @@ func (s Snapshot) logEnd() model.LogEnd { return model.LogEnd{Term: s.Term, Inde
 const (
 	manifestVersion   = 1
 	compressedVersion = 2 // only for compressed snapshots, so that older agents can read all others
+	encryptedVersion  = 3 // only for encrypted snapshots, with or without compression
 )
 
 // compression is the only valid value of manifest.Compression.
@@ -114,6 +117,8 @@ type manifest struct {
 
 	Compression    string `json:"compression,omitempty"`
 	CompressedSize int64  `json:"compressed_size,omitempty"`
+
+	Recipients []string `json:"recipients,omitempty"`
 }
 
 type voter struct {
@@ -138,6 +143,9 @@ func (s Snapshot) manifest() manifest {
 	if s.Compressed() {
 		m.Version, m.Compression, m.CompressedSize = compressedVersion, compression, s.CompressedSize
 	}
+	if s.Encrypted() {
+		m.Version, m.Recipients = encryptedVersion, s.Recipients
+	}
 	for _, v := range s.Voters {
 		m.Voters = append(m.Voters, voter(v))
 	}
@@ -151,20 +159,23 @@ func (s *Snapshot) UnmarshalJSON(data []byte) error {
 		return err
 	}
 	const useNewer = "use the quorumd that made this backup, or a newer one"
-	switch compressed := m.Version == compressedVersion; {
-	case m.Version != manifestVersion && !compressed:
+	encrypted := m.Version == encryptedVersion
+	switch compressed := m.Version == compressedVersion || encrypted && m.Compression != ""; {
+	case m.Version != manifestVersion && !compressed && !encrypted:
 		return fmt.Errorf("format %d is not supported: %s", m.Version, useNewer)
 	case compressed && m.Compression != compression:
 		return fmt.Errorf("the compression %.40q is not supported: %s", m.Compression, useNewer)
 	case compressed != (m.CompressedSize > 0):
 		return fmt.Errorf("the compressed size %d is invalid in format %d", m.CompressedSize, m.Version)
+	case encrypted != (len(m.Recipients) > 0):
+		return fmt.Errorf("%d recipients are invalid in format %d", len(m.Recipients), m.Version)
 	case m.Cluster == 0:
 		return errors.New("the cluster id is missing")
 	}
 	*s = Snapshot{Name: m.Name, Cluster: m.Cluster, Revision: m.Revision, Index: m.Index, Term: m.Term, Time: m.Time,
 		Size: m.Size, SHA256: m.SHA256, CompressedSize: m.CompressedSize, Etcd: m.Etcd, Final: m.Final}
 	s.Member, s.Confirmed = m.Member, m.Data == Confirmed
-	s.HistoryChecked = m.HistoryChecked
+	s.HistoryChecked, s.Recipients = m.HistoryChecked, m.Recipients
 	if m.Corrupt {
 		s.Mark, s.Dispute = cmp.Or(m.Mark, MarkAlarm), m.Dispute
 	}

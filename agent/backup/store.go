@@ -23,6 +23,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quorumd/quorumd/agent/backupkey"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/reserve"
 )
@@ -31,6 +32,8 @@ import (
 type Options struct {
 	// Compress makes the store compress new snapshots with zstd. It reads both kinds in any case.
 	Compress bool
+	// Keys encrypts new snapshots and segments, and decrypts stored ones. It can be nil.
+	Keys *backupkey.Ring
 	// Mounted returns an error if a file system should be mounted at the directory, but is not. It can
 	// be nil.
 	Mounted func(ctx context.Context, dir string) error
@@ -61,6 +64,7 @@ type Options struct {
 type Store struct {
 	url   string
 	files storage
+	keys  *backupkey.Ring
 	cache historyCache
 
 	compress  bool                                // see Options.Compress
@@ -110,7 +114,7 @@ func Open(ctx context.Context, rawURL string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open backup store: %w", err)
 	}
-	s := &Store{url: strings.TrimRight(rawURL, "/"), compress: o.Compress, reserve: o.Reserve, cache: historyCache{clusters: map[model.ClusterID]cachedCluster{}}}
+	s := &Store{url: strings.TrimRight(rawURL, "/"), keys: o.Keys, compress: o.Compress, reserve: o.Reserve, cache: historyCache{clusters: map[model.ClusterID]cachedCluster{}}}
 	switch {
 	case u.Scheme == "s3" && u.Host != "":
 		s.files, err = openBucket(ctx, u.Host, strings.Trim(u.Path, "/"), o)
@@ -177,10 +181,8 @@ func (s *Store) UploadLast(ctx context.Context, r io.Reader, info Snapshot) (Sna
 func (s *Store) upload(ctx context.Context, dir string, r io.Reader, info Snapshot, use model.DiskUse) (_ Snapshot, err error) {
 	info.Name = fmt.Sprintf("%s%s/%020d-%s", dir, info.Cluster, info.Revision, strings.ToLower(rand.Text()[:8]))
 	c := newChecker(r)
-	if s.compress {
-		info.CompressedSize, err = s.writeCompressed(ctx, info.Name, c, use)
-	} else {
-		info.CompressedSize, err = 0, s.writeData(ctx, info.Name+dataSuffix, c, use)
+	if info.Recipients, err = s.recipientsOf(ctx, dir, use); err == nil {
+		info.CompressedSize, err = s.writeSnapshot(ctx, info, c, use)
 	}
 	if err != nil {
 		return Snapshot{}, fmt.Errorf("upload snapshot: %w", err)
@@ -267,12 +269,14 @@ func completeSnapshots(found []file, byTime bool) []string {
 	times := timesOf(found)
 	for _, f := range found {
 		name, manifest := strings.CutSuffix(f.name, manifestSuffix)
-		data, exists := times[name+dataSuffix]
-		if !exists {
-			data, exists = times[name+compressedSuffix]
+		if !manifest || !namePattern.MatchString(name) {
+			continue
 		}
-		if manifest && exists && namePattern.MatchString(name) {
-			all = append(all, complete{f, model.FirstOf(f.changed, data)})
+		for _, suffix := range contentSuffixes {
+			if data, exists := times[name+suffix]; exists {
+				all = append(all, complete{f, model.FirstOf(f.changed, data)})
+				break
+			}
 		}
 	}
 	slices.SortStableFunc(all, func(a, b complete) int {
@@ -358,11 +362,11 @@ func (s *Store) description(ctx context.Context, name string) (Snapshot, error) 
 	return snapshot, nil
 }
 
-// Download writes a snapshot to w, without compression, and checks its checksum. After an error, w may
+// Download writes a snapshot to w, without compression and encryption, and checks its checksum. After an error, w may
 // contain a part of the snapshot.
 func (s *Store) Download(ctx context.Context, snapshot Snapshot, w io.Writer) error {
 	if err := s.download(ctx, snapshot, w); err != nil {
-		return fmt.Errorf("download snapshot %s: %w", snapshot.Name, err)
+		return fmt.Errorf("download snapshot %s: %w", snapshot.Name, asDamage(err))
 	}
 	return nil
 }
@@ -373,9 +377,12 @@ func (s *Store) download(ctx context.Context, snapshot Snapshot, w io.Writer) er
 		return err
 	}
 	defer file.Close() // ignore the error, because the file was only read
-	r := io.Reader(file)
+	r, err := s.decrypt(ctx, file, snapshot.Recipients)
+	if err != nil {
+		return err
+	}
 	if snapshot.Compressed() {
-		d, err := newDecompressor(file)
+		d, err := newDecompressor(r)
 		if err != nil {
 			return err
 		}

@@ -213,6 +213,9 @@ func (p Replayer) forward(ctx context.Context, r backup.LogRange, b backup.Snaps
 		})
 		return err
 	})
+	if done.Complete && backup.LacksKey(unread) { // the reads run ahead of the replay
+		unread = nil
+	}
 	if errors.Is(unread, backup.ErrLogDamaged) {
 		done.Stopped, unread = cmp.Or(done.Stopped, unread.Error()), nil
 	}
