@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -59,4 +60,14 @@ func (a *Agent) ExchangeClaims(ctx context.Context) model.View {
 			return v
 		}
 	}
+}
+
+// SetBackupKeys records the keys of this node. After a change, the agent checks at once whether a backup is due.
+func (a *Agent) SetBackupKeys(k model.BackupKeys) {
+	a.facts.change(func(v *model.View) {
+		if len(k.Uploads) > 0 && !slices.Equal(k.Uploads, v.BackupKeys.Uploads) {
+			a.review.backupDue.raise()
+		}
+		v.BackupKeys = k
+	})
 }

@@ -29,6 +29,9 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 	if err != nil {
 		return err
 	}
+	if parameter, ok := store.Keys().Source.(KeyParameter); ok {
+		store.Keys().Source = &firstKey{Editable: parameter, store: store}
+	}
 	b := &backupjobs.Backups{Store: store, Client: p.client, Dirs: dirs, View: n.view(self), Every: c.Every, Rate: c.Rate, Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, backupjobs.FinalName)}
 	b.Findings, b.Marked, b.Replaced = n.findings, n.backupMarked, n.store.LoadReplaced
 	all.SaveCopy = b.SaveCopy
@@ -52,6 +55,9 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 // openStore returns the backup store as this member reaches it.
 func (n *node) openStore(ctx context.Context, p parts) (*backup.Store, error) {
 	options := p.forStore(StoreOptions(n.cfg.Backup))
+	if name := n.cfg.Backup.Encryption.KeyParameter; name != "" {
+		options.Keys.Source = KeyParameter{p.aws.Parameter(name, n.cfg.Certificates.KMSKey), name}
+	}
 	options.Reserve = p.unit.Dirs().Reserve
 	options.Mounted = func(ctx context.Context, dir string) error {
 		unit, err := units.MissingMount(ctx, p.conn.BriefState, dir) // this runs for each file

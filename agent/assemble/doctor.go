@@ -115,6 +115,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 		ClientURL: n.cfg.Etcd.ClientURL, Record: rec, Log: n.log}, all)
 	saved, _ := breakwatch.Load(n.store, self.Instance) // ignore the error, because the agent replaces a damaged file
 	once.SetBreaks(saved.Breaks)
+	once.SetBackupKeys(model.BackupKeys{Encrypts: n.cfg.Backup.Encryption.On()})
 	view, decision := once.Examine(ctx)
 	f := doctor.Facts{Platform: n.cfg.Platform, Decision: decision, Certificates: view.Certificates.Value, Now: view.Now}
 	f.AgentWarnings, f.AgentResponds = n.agentWarnings(ctx)
@@ -138,7 +139,9 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 		if name := n.cfg.Etcd.Unit; hasUnit && doctor.NeedrestartRestarts(os.DirFS("/"), name) {
 			f.Needrestart = doctor.Needrestart{Unit: name, Line: units.NeedrestartExclusion(name), File: units.NeedrestartFile}
 		}
-		f.Store = n.tryStore(ctx, p, rec.Cluster)
+		if f.Store = n.tryStore(ctx, p, rec.Cluster); f.Store == nil {
+			f.Encryption = n.examineEncryption(ctx, p)
+		}
 		f.Address, f.Zone = p.address, id.AZ
 		f.Hosts = n.checkPorts(ctx, all.Group, p.address, view)
 		// Ignore an error, because SyncTime does not work on some file systems.

@@ -99,7 +99,7 @@ func (p platform) close() {
 
 // StoreOptions returns the options of a backup store that the configuration sets.
 func StoreOptions(c config.Backup) backup.Options {
-	return backup.Options{Compress: c.Compress, KMSKey: c.KMSKey, AES256: c.AES256, VirtualHosts: c.VirtualHosts}
+	return backup.Options{Compress: c.Compress, Keys: BackupKeys(c.Encryption, false), KMSKey: c.KMSKey, AES256: c.AES256, VirtualHosts: c.VirtualHosts}
 }
 
 // forStore adds to the options of a backup store how this node reaches S3.

@@ -248,6 +248,7 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 		Events: recorder,
 	}, all)
 	n.watchBreaks(ctx, g, loop, self, p)
+	n.watchBackupKeys(ctx, g, loop)
 	n.loop.Store(loop)
 	if mayHaveOwnStore(n.cfg) {
 		g.Go(func() error { n.noteOtherBackups(ctx); return nil })

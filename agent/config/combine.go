@@ -33,6 +33,7 @@ func (l *loader) checkCombinations(c Config) {
 	l.checkRole(c)
 	l.checkReboot(c.Reboot)
 	l.checkBackup(c)
+	l.checkEncryption(c)
 	l.requireSeparate("state_dir", c.StateDir, "etcd.data_dir", e.DataDir)
 	l.requireSeparate("systemd.runtime_dir", c.Systemd.RuntimeDir, "systemd.system_dir", c.Systemd.SystemDir)
 }

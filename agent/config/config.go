@@ -205,6 +205,8 @@ type Backup struct {
 	Keep Retention
 	// Log configures the uploads of etcd's log.
 	Log BackupLog
+	// Encryption configures the encryption on the node.
+	Encryption BackupEncryption
 	// KMSKey encrypts the snapshots in S3. Default: the encryption of the bucket.
 	KMSKey string
 	// AES256 requests S3's own encryption with a header, which the policy of a bucket can require.

@@ -110,8 +110,9 @@ func ParseResult(file string, data []byte, environ []string) (Result, error) {
 // parse reads a configuration. If a slip such as a tab has caused errors, it reports the slip
 // instead, because the parser's errors often name another line and never the cause.
 func parse(file string, data []byte, environ []string) (Config, *loader) {
-	content := string(smallfile.UTF8(data))
+	content, environ, private := withoutPrivateKeys(file, string(smallfile.UTF8(data)), environ)
 	c, l := apply(file, content, environ)
+	defer l.refusePrivateKeys(private)
 	if len(l.errs) == 0 || checkText(file, content) != nil {
 		return c, l
 	}

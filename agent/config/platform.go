@@ -161,6 +161,7 @@ var unavailable = []struct{ prefix, instead string }{
 	{"endpoint.", "remove it, and give clients the addresses of all nodes"},
 	{"image.", "remove it"},
 	{"certificates.kms_key", "remove it, and let only root read the file in certificates.ca"},
+	{keyParameterKey, "set " + keyFileKey + " instead"},
 	{"etcd.discovery_tag", "set etcd.endpoints or etcd.discovery_srv instead"},
 }
 

@@ -168,7 +168,7 @@ var meanings = map[string]string{
 	"image.read_template": "Whether the agent reads the launch template for its warnings. That permission [shows all launch templates of the region](groups.md#launch-templates).",
 
 	"certificates.ca":       "The SSM parameter with the CA and its key, or on the platform `static` [a file](tls.md#a-ca-in-a-file). With this key, the agents [issue all certificates](tls.md#certificates-that-the-agents-issue).",
-	"certificates.kms_key":  "The ARN of the KMS key that encrypts the parameter. Default: the AWS managed key `aws/ssm`.",
+	"certificates.kms_key":  "The ARN of the KMS key that encrypts the parameter, and that of `backup.encryption.key_parameter`. Default: the AWS managed key `aws/ssm`.",
 	"certificates.dir":      "Where each node keeps `ca.pem`, `server.pem`, `peer.pem` and `gateway.pem`.",
 	"certificates.lifetime": "How long a node's certificate is valid. The agent renews it after two thirds of this time.",
 	"certificates.names":    "Further DNS names and IP addresses of etcd, such as those of a load balancer. A wildcard needs quotes: `\"*.example.com\"`. `endpoint.name` is always included.",
@@ -195,6 +195,10 @@ var meanings = map[string]string{
 	"backup.kms_key":       "The KMS key that encrypts the backups in S3: its ARN, its id, `alias/NAME`, or `aws/s3` for the AWS managed key. Default: the bucket's own encryption.",
 	"backup.aes256":        "Whether each upload requests S3's own encryption with a header, which the policy of a bucket can require. Not together with `backup.kms_key`.",
 	"backup.virtual_hosts": "Whether the bucket's name is in the host name of another S3 server (`AWS_ENDPOINT_URL_S3`), instead of the path.",
+
+	"backup.encryption.key_file":      "The file with the private keys with which the nodes [encrypt the backups](encryption.md). Default: no encryption on the node.",
+	"backup.encryption.key_parameter": "The SSM parameter with these keys, instead of a file. The first agent creates it.",
+	"backup.encryption.recipients":    "Further public keys that can decrypt each new backup, such as that of [an offline key](encryption.md#keep-a-key-offline).",
 
 	"listen.agents":      "The address on which other agents read this agent's status. The port must be the same on all nodes.",
 	"listen.metrics":     "The address of `/metrics`, `/healthz` and the status page. It always uses plain HTTP.",

@@ -96,6 +96,8 @@ type Facts struct {
 	MissingBackup string
 	// Store is why this node cannot use the backup store, or nil.
 	Store error
+	// Encryption is zero if Store is set.
+	Encryption Encryption
 }
 
 // Unit is an active systemd unit that prevents etcd from starting.
@@ -122,6 +124,9 @@ func Examine(f Facts) []Finding {
 		}
 	}
 	for _, w := range f.warnings() {
+		if w.Name == model.WarnBackupKeyMissing && f.Encryption.Key != nil { // that warning only refers to this examination
+			continue
+		}
 		out = append(out, Finding{Word: w.Name, Failed: f.isFailure(w), Detail: w.Detail, Accepted: warn.IsAccepted(f.Accepted, w.Name)})
 	}
 	addClosedPorts(adviceFor(f.Platform), f.Address, f.Hosts, add)
@@ -174,6 +179,7 @@ func (f Facts) addMemberFindings(add func(word string, failed bool, format strin
 	if f.Store != nil {
 		add(model.WarnBackupFailing, true, "this node cannot use the backup store: %v", f.Store)
 	}
+	f.Encryption.report(add)
 	for _, text := range f.Lacks {
 		add(WarnProductionChecklist, false, "%s", text)
 	}

@@ -60,6 +60,9 @@ func (s Successor) build(ctx context.Context, dirs datadir.Dirs, how model.Build
 	job.Etcd, _ = s.Etcd.Version(ctx) // an unknown version must not prevent the recovery
 	if how.Snapshot.Name != "" {
 		snapshot, err := s.download(ctx, dirs.Data, how.Snapshot)
+		if backup.LacksKey(err) {
+			return model.KeyMissing{Why: err.Error()}
+		}
 		if err != nil {
 			return err
 		}

@@ -106,6 +106,9 @@ func BuildResult(err error) Result {
 	if short, ok := errors.AsType[ShortLog](err); ok {
 		return short
 	}
+	if missing, ok := errors.AsType[KeyMissing](err); ok {
+		return missing
+	}
 	if errors.Is(err, DataAlarm{}) {
 		return DataAlarm{}
 	}

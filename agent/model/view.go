@@ -43,6 +43,8 @@ type View struct {
 	// Breaks are those that this node has seen, or has learned from its store and the other agents. The oldest is
 	// first. Their backups are in this node's store.
 	Breaks []Break
+	// BackupKeys is what this agent tells the others about the encryption of backups.
+	BackupKeys BackupKeys
 	// StoreUse is what this agent tells the others about its backup store.
 	StoreUse StoreUse
 
@@ -326,6 +328,8 @@ type Peer struct {
 	Log LogReport
 	// NoBackupRoom is View.NoBackupRoom of that agent.
 	NoBackupRoom string
+	// BackupKeys is View.BackupKeys of that agent.
+	BackupKeys BackupKeys
 	// StoreUse is View.StoreUse of that agent.
 	StoreUse StoreUse
 	// Breaks is View.Breaks of that agent.

@@ -64,6 +64,8 @@ const (
 	WarnBackupFailing       = "BackupFailing"
 	WarnBackupLate          = "BackupLate"
 	WarnLogLate             = "LogLate"
+	WarnBackupKeyMissing    = "BackupKeyMissing"
+	WarnBackupsPlain        = "BackupsPlain"
 	WarnBackupsLost         = "BackupsLost"
 	WarnV2Keys              = "V2Keys"
 	WarnPruneFailing        = "PruneFailing"

@@ -25,6 +25,8 @@ type Backups struct {
 	StoreID string `json:"store_id,omitempty"`
 	// ClaimsTurn reports whether the agent takes a snapshot for a directory, or is about to.
 	ClaimsTurn bool `json:"claims_turn,omitempty"`
+	// Keys is null unless the agent encrypts, or has found an encrypted backup.
+	Keys *BackupKeys `json:"keys,omitempty"`
 	// Log is null without backup.log.every.
 	Log *BackupLog `json:"log,omitempty"`
 }
@@ -114,7 +116,7 @@ func fromBackups(v model.View, d model.Decision) *Backups {
 	}
 	return &Backups{Role: d.BackupRole, Newest: fromBackupAge(d.NewestBackup.AgeAt(v.Now)), Found: fromBackupAge(v.Backup.AgeAt(v.Now)),
 		FoundName: v.NamedBackup.Name, FoundTime: v.NamedBackup.Time, NoRoom: limitText(v.NoBackupRoom), Log: fromLog(v, d),
-		StoreID: v.StoreUse.ID, ClaimsTurn: v.StoreUse.ClaimsTurn}
+		StoreID: v.StoreUse.ID, ClaimsTurn: v.StoreUse.ClaimsTurn, Keys: fromBackupKeys(v.BackupKeys)}
 }
 
 func fromBackupAge(a model.BackupAge) *BackupAge {

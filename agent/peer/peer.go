@@ -26,7 +26,7 @@ func (s Status) Peer() model.Peer {
 	p.Capacity = s.capacity()
 	p.Change = s.change()
 	p.Writes = s.writes()
-	p.StoreUse = s.storeUse()
+	p.StoreUse, p.BackupKeys = s.storeUse(), s.backupKeys()
 	p.BackupRole, p.Backup = s.backups()
 	p.NamedBackup, p.Log, p.NoBackupRoom = s.namedBackup(), s.log(), s.noBackupRoom()
 	p.Breaks = s.breaks()

@@ -54,7 +54,7 @@ func openForPlan(ctx context.Context, cfg config.Config, o Options) (*source.Sna
 		guard = guardOf(cfg)
 		guard.Data = dataDir
 	}
-	snapshot, err := openSource(ctx, cfg, o, source.Options{NoChecksum: o.NoChecksum, Stdin: o.Stdin, Store: o.Store,
+	snapshot, err := openSource(ctx, cfg, o, source.Options{NoChecksum: o.NoChecksum, Stdin: o.Stdin, Store: o.Store, Keys: o.Keys,
 		TempDirs: tempDirs(dataDir), Guard: guard, Progress: o.Progress})
 	if errors.Is(err, rebuild.ErrInUse) && filepath.Clean(o.Snapshot) == filepath.Clean(cfg.Etcd.DataDir) {
 		return nil, fmt.Errorf("%w. To stop this node's etcd, run: %s", err, stopForRestore)

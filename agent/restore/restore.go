@@ -16,6 +16,7 @@ import (
 	"io"
 
 	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/backupkey"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
@@ -56,6 +57,8 @@ type Options struct {
 	Stdin io.Reader
 	// Store opens the backup store at a URL, or the configured one if the URL is empty.
 	Store func(ctx context.Context, url string) (*backup.Store, error)
+	// Keys decrypts a Snapshot that is a file of age. It can be nil.
+	Keys *backupkey.Ring
 	// Report is called at the beginning of each long step of Plan.
 	Report func(step string)
 	// Progress is called often while Plan reads the snapshot, with a verb such as "downloaded" and a

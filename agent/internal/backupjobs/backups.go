@@ -49,6 +49,7 @@ type Backups struct {
 	FoundBreaks func([]model.Break)
 
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
+	newestKeys      atomic.Pointer[[]string]  // the recipients of the newest snapshot that this agent has seen, or nil
 	recorded        atomic.Uint64             // the id of the cluster that RecordOwnCluster has recorded, or 0
 	rescued         atomic.Bool               // whether a task with Rescue has begun for the running etcd
 	unchanged       atomic.Bool               // whether the last regular attempt has found nothing to upload
@@ -89,6 +90,7 @@ func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (agent.Last
 		s, err := b.uploadDespite(ctx, db.Size, err)
 		return countedBackup(s, backup.Snapshot{}), err
 	}
+	b.newestKeys.Store(&latest.Good.Recipients)
 	if latest.Good.Final {
 		// etcd runs again after the final backup, so this backup soon lacks writes. Usually, BeforeStart
 		// has removed the mark. But the store can apply a canceled request late, or an operator has
@@ -103,8 +105,10 @@ func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (agent.Last
 		if previous.Revision == db.Revision { // otherwise the request cannot change the result
 			users = b.users(ctx)
 		}
-		unchanged := previous.ForRules().Unchanged(db.Revision, users)
-		if !backuprules.IsDue(previous.Time, unchanged, time.Now(), b.Every) {
+		otherKeys := b.hasOtherKeys(ctx, previous)
+		unchanged := !otherKeys && previous.ForRules().Unchanged(db.Revision, users)
+		// A new key restores nothing until it has a snapshot. Plain text can wait for the interval.
+		if hasNewKey := otherKeys && b.Store.Keys().Encrypts(); !hasNewKey && !backuprules.IsDue(previous.Time, unchanged, time.Now(), b.Every) {
 			last := countedBackup(previous, latest.Good)
 			last.Unchanged = unchanged && !previous.Marked()
 			return last, nil
@@ -270,6 +274,9 @@ func (b *Backups) send(ctx context.Context, member string, info backup.Snapshot,
 func (b *Backups) publish(ctx context.Context, s backup.Snapshot) error {
 	if err := b.Store.Publish(ctx, s); err != nil {
 		return err
+	}
+	if !s.Marked() {
+		b.newestKeys.Store(&s.Recipients)
 	}
 	b.Log.Info("uploaded backup", "backup", s.Name, "bytes", s.Size, "final", s.Final, "data", s.Standing(), "seconds", time.Since(s.Time).Seconds())
 	return nil

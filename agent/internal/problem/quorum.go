@@ -62,6 +62,7 @@ var (
 	EnableRecovery   = decide("To take part in the recovery, set recover.survivors to ask in quorumd.yaml. Then run on {this node}", newAgent)
 	CorrectRecovery  = decide("The recovery does not advance, so correct the error shown above. "+readAgentLog, agentLog)
 	AwaitRestore     = wait("Wait until {this node} has restored the backup")
+	BringBackupKey   = decide("Give {this node} the key of the backup, or use your offline key (docs/encryption.md, Restore with another key)", "")
 	RestoreStalls    = stalled("the restore does not end", "{node}")
 	AllowHere        = decide("Decide whether to continue with the data that is left. To continue, run on {this node}", allow)
 	AllowThere       = decide("Decide whether to continue with the data that is left. To continue, run on {node}", allow)

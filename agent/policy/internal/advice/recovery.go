@@ -8,6 +8,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
@@ -17,6 +18,8 @@ func (a *Adviser) RecoveryStep() model.NextStep {
 	switch r := a.Record().Recovery; {
 	case !a.CanRecover():
 		return a.Advise(problem.EnableRecovery).On(self)
+	case r.Open() && lacksBackupKey(a.Pass, r):
+		return a.Advise(problem.BringBackupKey).On(self)
 	case step.Fails:
 		return cmp.Or(a.Election().Remedy, a.Advise(problem.CorrectRecovery).On(self))
 	case r.Open() && r.Snapshot.Name != "":
@@ -34,6 +37,16 @@ func (a *Adviser) RecoveryStep() model.NextStep {
 		limit = ACopy
 	}
 	return a.Wait(a.Advise(problem.Recovering.Step), limit, a.Advise(problem.RecoveryStalls))
+}
+
+// lacksBackupKey reports whether the last attempt of a recovery could not decrypt its backup.
+func lacksBackupKey(p *know.Pass, r *model.Recovery) bool {
+	if r.Snapshot.Name == "" {
+		return false
+	}
+	last := p.View.Outcomes[model.BuildSuccessor{Token: fence.Successor(p, r).Token()}.Key()]
+	_, lacks := last.Result.(model.KeyMissing)
+	return lacks && last.Failures > 0
 }
 
 // mayNeedTermination reports whether another voter's agent does not respond although its instance

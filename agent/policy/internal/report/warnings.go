@@ -76,6 +76,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	backupWarning(p, w)
 	logWarning(p, w)
 	lostFilesWarning(p, w)
+	backupKeyWarnings(p, w)
 	backupRoomWarning(p, w)
 	v2Warning(p, w)
 	recovery.RecoveredWarning(p, w)

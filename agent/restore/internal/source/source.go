@@ -4,6 +4,7 @@
 package source
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/backupkey"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/model"
@@ -36,6 +38,8 @@ type Options struct {
 	PipeTo string
 	// Store opens the backup store at a URL, or the configured one if the URL is empty.
 	Store func(ctx context.Context, url string) (*backup.Store, error)
+	// Keys decrypts a file of age. It can be nil.
+	Keys *backupkey.Ring
 	// TempDirs are the possible directories for a temporary copy. Open takes the one with the most free
 	// space.
 	TempDirs []string
@@ -192,6 +196,10 @@ func (o *opener) fromFile(ctx context.Context, path string) (*Snapshot, error) {
 }
 
 func (o *opener) fromStream(ctx context.Context, r io.Reader) (*Snapshot, error) {
+	r, err := o.decrypted(ctx, r)
+	if err != nil {
+		return nil, err
+	}
 	found, err := unpack.Snapshot(ctx, r, &o.disk, o.pipeTo(), func(done int64) { o.Progress("read", done, 0) })
 	if err != nil {
 		return nil, err
@@ -201,6 +209,36 @@ func (o *opener) fromStream(ctx context.Context, r io.Reader) (*Snapshot, error)
 		err = errors.New("the archive contains a data directory, whose log can have writes that its database lacks: unpack the archive, and restore the directory. To restore only the database, use --no-checksum")
 	}
 	return s, err
+}
+
+// decrypted returns the content of r if that is a file of age, and there is a key. For all other input, package
+// unpack reports what is wrong.
+func (o *opener) decrypted(ctx context.Context, r io.Reader) (io.Reader, error) {
+	if o.Keys.IsEmpty() {
+		return r, nil
+	}
+	r, head := peek(r, len(backupkey.Magic))
+	if head != backupkey.Magic {
+		return r, nil
+	}
+	keys, err := o.Keys.For(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	return keys.Decrypt(r)
+}
+
+// peek returns the beginning of r, and a reader for all of it. A file stays a file, so that a zip file needs no copy.
+func peek(r io.Reader, size int) (io.Reader, string) {
+	head := make([]byte, size)
+	if f, ok := r.(*os.File); ok {
+		if _, err := f.ReadAt(head, 0); err == nil {
+			return f, string(head)
+		}
+	}
+	buffered := bufio.NewReader(r)
+	head, _ = buffered.Peek(size) // the next read fails, too
+	return buffered, string(head)
 }
 
 // fromDirectory copies the database of a stopped member, and adds the writes that are only in its log.

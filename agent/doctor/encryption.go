@@ -1,0 +1,51 @@
+package doctor
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Encryption compares the keys of a node with its backup store. It is zero if neither uses encryption.
+type Encryption struct {
+	// On reports whether the node encrypts its uploads.
+	On bool
+	// Key is why the node cannot read its keys, or cannot decrypt the newest backup.
+	Key error
+	// Lacks has the public keys that only older backups need, and that the node does not have.
+	Lacks []string
+	// Plain is the number of snapshots without encryption. PlainLog reports whether a part of the log has none.
+	Plain    int
+	PlainLog bool
+	// Unknown is why a part of the store was not examined.
+	Unknown error
+}
+
+func (e Encryption) report(add func(word string, failed bool, format string, args ...any)) {
+	if e.Key != nil {
+		add(model.WarnBackupKeyMissing, true, "%v", e.Key)
+	}
+	if len(e.Lacks) > 0 {
+		add(WarnProductionChecklist, false, "older backups need the key %s, which this node lacks; keep your copy of it; to see these backups, run: quorumd backup list --limit 0", strings.Join(e.Lacks, " and "))
+	}
+	if e.On && (e.Plain > 0 || e.PlainLog) {
+		add(WarnProductionChecklist, false, "the store still has %s; see docs/encryption.md, Remove the plain backups", e.plainFiles())
+	}
+	if e.Unknown != nil {
+		add(WarnProductionChecklist, false, "it is unknown whether all backups are encrypted: %v", e.Unknown)
+	}
+}
+
+func (e Encryption) plainFiles() string {
+	var parts []string
+	if e.Plain == 1 {
+		parts = append(parts, "1 plain snapshot")
+	} else if e.Plain > 1 {
+		parts = append(parts, fmt.Sprintf("%d plain snapshots", e.Plain))
+	}
+	if e.PlainLog {
+		parts = append(parts, "plain parts of the log")
+	}
+	return strings.Join(parts, " and ")
+}

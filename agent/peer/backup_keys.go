@@ -1,0 +1,40 @@
+package peer
+
+import (
+	"fmt"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// BackupKeys is a [model.BackupKeys].
+type BackupKeys struct {
+	Encrypts bool     `json:"encrypts"`
+	Has      []string `json:"has,omitempty"`
+	Err      string   `json:"error,omitempty"`
+	Uploads  []string `json:"uploads,omitempty"`
+	Newest   []string `json:"newest,omitempty"`
+}
+
+func fromBackupKeys(k model.BackupKeys) *BackupKeys {
+	if !k.Encrypts && len(k.Newest) == 0 {
+		return nil
+	}
+	return new(BackupKeys(k))
+}
+
+// maxBackupKeys limits each list of another agent. The newest keys are first.
+const maxBackupKeys = 100
+
+func (s Status) backupKeys() model.BackupKeys {
+	if s.Backups == nil || s.Backups.Keys == nil {
+		return model.BackupKeys{}
+	}
+	limit := func(keys []string) (out []string) {
+		for _, key := range keys[:min(len(keys), maxBackupKeys)] {
+			out = append(out, limitText(key))
+		}
+		return out
+	}
+	k := s.Backups.Keys
+	return model.BackupKeys{Encrypts: k.Encrypts, Has: limit(k.Has), Err: fmt.Sprintf("%.*s", maxLogError, k.Err), Uploads: limit(k.Uploads), Newest: limit(k.Newest)}
+}
