@@ -176,6 +176,7 @@ func (d Deployment) checkOwnKeys(c config.Config, file string) error {
 		{"lifecycle.terminate_hook", cmp.Or(c.Lifecycle.TerminateHook, terminateHook), terminateHook},
 		{"certificates.ca", c.Certificates.CA, d.caParameter()},
 		{"backup.url", c.Backup.URL, d.backupURL()},
+		{"backup.encryption.key_parameter", cmp.Or(c.Backup.Encryption.KeyParameter, d.BackupKeyParameter()), d.BackupKeyParameter()},
 		{"endpoint.name", c.Endpoint.Name, d.DNSName},
 		{"endpoint.zone", c.Endpoint.Zone, cmp.Or(d.Zone, zoneMark)},
 		{"image.parameter", c.Image.Parameter, d.ImageParameter()},

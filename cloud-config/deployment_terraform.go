@@ -91,23 +91,25 @@ func (p plan) placeDefaults() map[string]string {
 }
 
 // ownValues has the values in a configuration that differ between two clusters of one module.
-type ownValues struct{ backups, ca, image, dnsName, zone string }
+type ownValues struct{ backups, ca, image, dnsName, zone, backupKey string }
 
-func (v ownValues) list() []string { return []string{v.backups, v.ca, v.image, v.dnsName, v.zone} }
+func (v ownValues) list() []string {
+	return []string{v.backups, v.ca, v.image, v.dnsName, v.zone, v.backupKey}
+}
 
 var (
 	// configMarks stand for the values in markedConfigFile.
-	configMarks = ownValues{"@@BACKUPS@@", "@@CA@@", "@@IMAGE@@", "@@DNS_NAME@@", "@@ZONE@@"}
+	configMarks = ownValues{"@@BACKUPS@@", "@@CA@@", "@@IMAGE@@", "@@DNS_NAME@@", "@@ZONE@@", "@@BACKUP_KEY@@"}
 	// terraformValues are the values in a string of Terraform.
 	terraformValues = ownValues{terraformBucket + strings.TrimSuffix(backupPrefix, "/"),
-		"${local.ca_parameter}", "${local.image_parameter}", "${local.dns_name}", "${local.zone_id}"}
+		"${local.ca_parameter}", "${local.image_parameter}", "${local.dns_name}", "${local.zone_id}", "/quorumd/${var.name}/backup-key"}
 )
 
 // terraformBucket is the beginning of the URL of each file in the bucket.
 const terraformBucket = "s3://${local.bucket_name}/${local.bucket_prefix}"
 
 func (d Deployment) ownValues() ownValues {
-	return ownValues{d.backupURL(), d.caParameter(), d.ImageParameter(), d.DNSName, cmp.Or(d.Zone, zoneMark)}
+	return ownValues{d.backupURL(), d.caParameter(), d.ImageParameter(), d.DNSName, cmp.Or(d.Zone, zoneMark), d.BackupKeyParameter()}
 }
 
 // replaceOwn replaces this deployment's values in a text. It keeps all other bytes, so the user data
@@ -148,6 +150,9 @@ func (p plan) terraformGroup(defaults map[string]string) ([]byte, error) {
 	userData := heredoc(before) + "${base64encode(local.agent_config)}" + heredoc(after)
 	o, c, v := p.options, p.config, terraformValues
 	c.Backup.URL, c.Certificates.CA, c.Image.Parameter, c.Endpoint.Name, c.Endpoint.Zone = v.backups, v.ca, v.image, v.dnsName, v.zone
+	if e := &c.Backup.Encryption; e.KeyParameter != "" {
+		e.KeyParameter = v.backupKey
+	}
 	if p.BinaryURL == "" {
 		o.Binary.URL = terraformBucket + p.binaryKey()
 		userData = strings.ReplaceAll(userData, p.BinarySource(), o.Binary.URL)

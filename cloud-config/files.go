@@ -66,6 +66,7 @@ func files(c config.Config) []secretFile {
 	mutual := e.CertFile != ""
 	out := []secretFile{
 		{"etcd.password_file", e.PasswordFile, false},
+		{"backup.encryption.key_file", c.Backup.Encryption.KeyFile, false},
 		{"etcd.ca_file", e.CAFile, mutual},
 		{"etcd.cert_file", e.CertFile, e.ServerCertFile == ""},
 		{"etcd.key_file", e.KeyFile, e.ServerCertFile == ""},
@@ -76,7 +77,7 @@ func files(c config.Config) []secretFile {
 		{"etcd.peer_key_file", e.PeerKeyFile, true},
 	}
 	if c.Certificates.CA != "" {
-		return out[:1] // the agent writes the other files itself
+		return out[:2] // the agent writes the other files itself
 	}
 	for i := range out {
 		out[i].readByEtcd = out[i].readByEtcd && !c.Worker()

@@ -2,6 +2,7 @@ package cloudconfig
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"errors"
 	"fmt"
@@ -117,7 +118,7 @@ func (d Deployment) MachineFiles(in MachineInput) ([]File, error) {
 		if d.BinaryURL != "" {
 			binary = file{path: binary.path, mode: binary.mode, from: d.options(nil).Binary}
 		}
-		m.files = append(m.files, binary)
+		m.files = append(withoutBackupKeys(m.files, d.Encryption(in.Config)), binary)
 		data, err := renderIgnition(m)
 		if err != nil {
 			return nil, err
@@ -151,7 +152,7 @@ func (d Deployment) machine(s machineSystem, in MachineInput) (machine, error) {
 	b.ownFiles(in.Own)
 	b.machine.dirs = append(b.machine.dirs, LocalBackupDir)
 	b.machine.sshKeys = slices.Clone(d.Machines.SSHKeys)
-	return b.machine, b.err
+	return b.machine, cmp.Or(b.err, checkBackupKey(in.Own, c.Backup.Encryption))
 }
 
 func compress(data []byte) (string, error) {

@@ -35,7 +35,9 @@ func (a arns) regionalARN(service, resource string) any {
 
 // optionalRights returns the IAM statements that only some options and configurations need.
 func optionalRights(o Options, c config.Config, a arns) []object {
-	return slices.Concat(backupRights(c, a), endpointRights(c.Endpoint, a), imageRights(c.Image, a), certificateRights(c.Certificates, a), binaryRights(o.Binary, a))
+	return slices.Concat(backupRights(c, a), endpointRights(c.Endpoint, a), imageRights(c.Image, a),
+		secretRights("CertificateAuthority", c.Certificates.CA, c.Certificates.KMSKey, a),
+		secretRights("BackupKey", c.Backup.Encryption.KeyParameter, c.Certificates.KMSKey, a), binaryRights(o.Binary, a))
 }
 
 // binaryRights returns the IAM statement with which Ignition reads the agent's binary from S3.
@@ -65,32 +67,32 @@ func imageRights(i config.Image, a arns) []object {
 	}}
 }
 
-// certificateRights returns the IAM statements for the certificates that the agents issue. After
-// the CA is created, no node has the permission to change it. Source of the condition key:
+// secretRights returns the IAM statements for an SSM parameter with the CA or the backup key. After
+// it is created, no node has the permission to change it. Source of the condition key:
 // "Preventing access to Parameter Store API operations" in the user guide of AWS Systems Manager.
-func certificateRights(c config.Certificates, a arns) []object {
-	if c.CA == "" {
+func secretRights(what, name, kmsKey string, a arns) []object {
+	if name == "" {
 		return nil
 	}
-	parameter := a.regionalARN("ssm", "parameter"+c.CA)
+	parameter := a.regionalARN("ssm", "parameter"+name)
 	out := []object{{
-		{key: "Sid", value: "ReadCertificateAuthority"},
+		{key: "Sid", value: "Read" + what},
 		{key: "Effect", value: "Allow"},
 		{key: "Action", value: "ssm:GetParameter"},
 		{key: "Resource", value: parameter},
 	}, {
-		{key: "Sid", value: "CreateCertificateAuthority"},
+		{key: "Sid", value: "Create" + what},
 		{key: "Effect", value: "Allow"},
 		{key: "Action", value: "ssm:PutParameter"},
 		{key: "Resource", value: parameter},
 		{key: "Condition", value: object{{key: "StringNotEquals", value: object{{key: "ssm:Overwrite", value: "true"}}}}},
 	}}
-	if c.KMSKey != "" {
+	if kmsKey != "" {
 		out = append(out, object{
-			{key: "Sid", value: "EncryptCertificateAuthority"},
+			{key: "Sid", value: "Encrypt" + what},
 			{key: "Effect", value: "Allow"},
 			{key: "Action", value: []string{"kms:Decrypt", "kms:Encrypt"}},
-			{key: "Resource", value: c.KMSKey},
+			{key: "Resource", value: kmsKey},
 		})
 	}
 	return out

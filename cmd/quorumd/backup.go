@@ -41,10 +41,10 @@ part of what they were asked for, they name that part, and exit with 6.`,
   quorumd backup prune --dry-run`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usageError{errors.New("a subcommand is required: now, list, verify, deletions, history, undelete, export or prune")}
+			return usageError{errors.New("a subcommand is required: now, list, verify, deletions, history, undelete, export, prune or new-key")}
 		},
 	}
-	cmd.AddCommand(a.backupNowCommand(), a.backupListCommand(), a.backupVerifyCommand(), a.backupDeletionsCommand(), a.backupHistoryCommand(), a.backupUndeleteCommand(), a.backupExportCommand(), a.backupPruneCommand())
+	cmd.AddCommand(a.backupNowCommand(), a.backupListCommand(), a.backupVerifyCommand(), a.backupDeletionsCommand(), a.backupHistoryCommand(), a.backupUndeleteCommand(), a.backupExportCommand(), a.backupPruneCommand(), a.backupNewKeyCommand())
 	return cmd
 }
 
@@ -101,6 +101,9 @@ DATA shows what is known about the data:
 After a difference that no majority has decided, the store keeps a marked snapshot of each copy.
 NODE then shows whose data each snapshot has.
 
+With encryption, KEY shows the beginning of each public key whose private half decrypts the
+snapshot, or none for a plain one. The list itself needs no key.
+
 If the store has etcd's log, the command also says on standard error which revisions and times
 can be restored. With --log, it prints only these ranges, on standard output.`,
 		Example: `  quorumd backup list
@@ -156,6 +159,12 @@ can be restored. With --log, it prints only these ranges, on standard output.`,
 				rows[i] = append(rows[i], madeBy(s))
 			}
 		}
+		if showsKeys(store, list) {
+			header = append(header, "KEY")
+			for i, s := range list {
+				rows[i] = append(rows[i], shortKeys(s))
+			}
+		}
 		if len(list) == limit {
 			defer a.ui.sayUnlistedCopies(cmd.Context(), store, id, list)
 		}
@@ -193,6 +202,7 @@ times the snapshot's size.`,
 	}
 	output := outputFlag(cmd, "text", "json")
 	urlFlag(cmd, &from)
+	a.backupKeyFlag(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "replay all of the stored log of the snapshot's cluster, and compare each snapshot with it")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		store, err := a.backupStore(cmd.Context(), from)
@@ -272,6 +282,7 @@ func (a *app) backupStore(ctx context.Context, url string) (*backup.Store, error
 		_ = assemble.UseAgentSettings(ctx) // ignore the error, because the commands also work without the agent
 	}
 	options := assemble.StoreOptions(configured)
+	options.Keys = a.backupKeys(ctx)
 	options.IPv6Only, options.NoMetadata = !hasIPv4(), a.platform().Static()
 	store, err := backup.Open(ctx, url, options)
 	if err == nil {
@@ -301,6 +312,9 @@ func (u *ui) snapshot(format string, s backup.Snapshot) error {
 	size := model.Megabytes(s.Size)
 	if s.Compressed() {
 		size += ", compressed to " + model.Megabytes(s.CompressedSize)
+	}
+	if s.Encrypted() {
+		size += ", encrypted"
 	}
 	_, err := fmt.Fprintf(u.out, "%s (%s, etcd %s)\n", clean(s.Name), size, clean(s.Etcd))
 	return err

@@ -46,6 +46,7 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
 		Args: cobra.NoArgs,
 	}
 	output := outputFlag(cmd, "table", "json")
+	a.backupKeyFlag(cmd)
 	urlFlag(cmd, &from)
 	cmd.Flags().StringVar(&cluster, "cluster", "", "read only the cluster with this id (default: the newest one, and those that it has replaced)")
 	cmd.Flags().DurationVar(&since, "since", 2*time.Hour, "how far to look back")
@@ -76,7 +77,7 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
 			case m.Lease != "" && !leases:
 				hidden++
 			default:
-				found = append(found, deletionRow{m, undeleteCommand(m, a.configPath, from, seen.Cluster), slices.Contains(shared, m.User)})
+				found = append(found, deletionRow{m, undeleteCommand(m, a.placeOfLog(from, seen.Cluster)), slices.Contains(shared, m.User)})
 			}
 		}
 		late := lateDeletions(all, least)
@@ -88,7 +89,7 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
 		case len(unread) == 0 && (len(late) == 0 || int64(late[0].Keys) < least):
 			a.ui.say("In the last %s, no group of deletions has removed %s or more. To see more, use --since or --min-keys.", since, countKeys(int(least)))
 		}
-		a.ui.sayLateDeletions(late, shared, logPlace{a.configPath, from, seen.Cluster})
+		a.ui.sayLateDeletions(late, shared, a.placeOfLog(from, seen.Cluster))
 		if n := hiddenNear(found, all, least); n > 0 {
 			a.ui.say("\nAt about the same time, smaller groups have removed %s. They can be part of the same mistake. To list them, add --min-keys 1.", countKeys(int(n)))
 		}
@@ -143,8 +144,8 @@ func userColumn(user string, maybeGateway bool) string {
 	return cmp.Or(user, "-")
 }
 
-// undeleteCommand returns the command that undoes a mistake. config and url are the flags of this command.
-func undeleteCommand(m restore.Mistake, config, url string, running model.ClusterID) string {
+// undeleteCommand returns the command that undoes a mistake.
+func undeleteCommand(m restore.Mistake, place logPlace) string {
 	words := []string{"--deleted", m.Deleted.String()}
 	for _, p := range m.Patterns {
 		words = append(words, "--match", p.String())
@@ -152,13 +153,13 @@ func undeleteCommand(m restore.Mistake, config, url string, running model.Cluste
 	if m.Lease != "" {
 		words = append(words, "--leases")
 	}
-	return logPlace{config, url, running}.undelete(m.Cluster, m.History, words...)
+	return place.undelete(m.Cluster, m.History, words...)
 }
 
-// logPlace says where a command has found the log: with which values of --config and --url, and next to which cluster.
+// logPlace says where a command has found the log: with which values of --config, --url and --backup-key, and next to which cluster.
 type logPlace struct {
-	config, url string
-	running     model.ClusterID
+	config, url, key string
+	running          model.ClusterID
 }
 
 // undelete returns a quorumd backup undelete that reads the log of a cluster in the same place.
@@ -168,6 +169,9 @@ func (p logPlace) undelete(cluster model.ClusterID, history int, words ...string
 	}
 	if cluster != p.running {
 		words = append(words, "--cluster", cluster.String())
+	}
+	if p.key != "" {
+		words = append(words, "--backup-key", p.key)
 	}
 	if p.url != "" {
 		words = append(words, "--url", p.url)

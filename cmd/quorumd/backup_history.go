@@ -44,6 +44,7 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
   quorumd backup history '/registry/*/shop/web' --output json`,
 	}
 	output := outputFlag(cmd, "table", "json")
+	a.backupKeyFlag(cmd)
 	urlFlag(cmd, &from)
 	cmd.Flags().StringVar(&cluster, "cluster", "", "read only the cluster with this id (default: the newest one, and those that it has replaced)")
 	cmd.Flags().DurationVar(&since, "since", 0, "how far to look back; 0 is the whole log, which takes longest")
@@ -76,7 +77,7 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
 		if err := h.end(); err != nil {
 			return err
 		}
-		a.ui.sayLastChange(h, began, unread, logPlace{a.configPath, from, seen.Cluster})
+		a.ui.sayLastChange(h, began, unread, a.placeOfLog(from, seen.Cluster))
 		return unread.Err()
 	}
 	return cmd

@@ -36,6 +36,7 @@ time is only an estimate, or if a replaced cluster can have had later writes.`,
 		Args: cobra.ExactArgs(1),
 	}
 	output, flags := outputFlag(cmd, "text", "json"), addMomentFlags(cmd)
+	a.backupKeyFlag(cmd)
 	urlFlag(cmd, &from)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		m, err := flags.moment()

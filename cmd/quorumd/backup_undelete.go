@@ -72,6 +72,7 @@ A pattern must match the whole key. A * matches any bytes, also slashes. Write \
 	}
 	f.output = outputFlag(cmd, "text", "json")
 	moment, flags := addMomentFlags(cmd), cmd.Flags()
+	a.backupKeyFlag(cmd)
 	urlFlag(cmd, &f.url)
 	flags.StringArrayVar(&deleted, "deleted", nil, "undo the deletions at these revisions, such as 1820 or 1820-1851,1860; can be repeated")
 	flags.StringArrayVar(&changed, "changed", nil, "undo all changes at these revisions, such as 2410 or 2410-2415; can be repeated")
@@ -215,7 +216,7 @@ func (a *app) undelete(ctx context.Context, f undeleteFlags) error {
 		act: func(ctx context.Context) error {
 			done, err := plan.Write(ctx, a.ui.keyProgress(plan.Steps()))
 			if canRevert && (done.Changed() > 0 || done.Unsure) {
-				r.Revert = logPlace{config: a.configPath}.undelete(0, a.runningHistory(ctx, running), "--revert", string(plan.Run))
+				r.Revert = a.placeOfLog("", 0).undelete(0, a.runningHistory(ctx, running), "--revert", string(plan.Run))
 			}
 			return cmp.Or(r.finish(done, err), source.unread)
 		},

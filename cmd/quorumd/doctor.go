@@ -60,7 +60,7 @@ Exit codes:
 		if err = cmp.Or(err, a.awaitsSetup()); err != nil {
 			return err
 		}
-		if strings.HasPrefix(cfg.Backup.URL, "s3:") {
+		if strings.HasPrefix(cfg.Backup.URL, "s3:") || cfg.Backup.Encryption.KeyParameter != "" {
 			_ = assemble.UseAgentSettings(cmd.Context()) // ignore the error, because the examination reports a failure of systemd
 		}
 		found, err := examineFor(cmd.Context(), wait, func(ctx context.Context) ([]doctor.Finding, error) {

@@ -85,6 +85,7 @@ func (a *app) initCommand() *cobra.Command {
 	flags.StringVar(&d.Zone, "zone", "", "id of an existing Route 53 zone (default: create a private zone)")
 	flags.StringVar(&d.DNSName, "dns-name", "", "the name for clients (default: NAME.quorumd.internal, or NAME in --zone)")
 	flags.BoolVar(&o.Update, "update", false, "write the templates of an existing directory again; the flags below can change")
+	flags.BoolVar(&o.EncryptBackups, "encrypt-backups", false, "encrypt the backups on the nodes; without the key, all backups are lost")
 	flags.IntVar(&d.Size, "size", 3, "number of members: 3, 5 or 7")
 	flags.StringVar(&d.InstanceType, "instance-type", "", "type of the instances (default: m7i.large, or m7g.large for arm64)")
 	flags.IntVar(&d.DiskGiB, "disk-size", 50, "GiB of each instance's encrypted gp3 volume")

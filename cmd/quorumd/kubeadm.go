@@ -170,6 +170,9 @@ name, such as the key of a KMS plugin. docs/kubernetes.md shows how to pack and 
 
 func (a *app) filesToKeep(manifest string) ([]string, error) {
 	own := []string{filepath.Dir(config.DefaultPath), config.Path(a.configPath, a.environ)}
+	if key := a.quietConfig().Backup.Encryption.KeyFile; key != "" {
+		own = append(own, key)
+	}
 	return controlplane.Files(a.manifestPath(manifest), append(own, controlplane.NodeFiles...)...)
 }
 

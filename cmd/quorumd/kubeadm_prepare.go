@@ -47,6 +47,7 @@ has had yet. To keep those, give the data directory of an intact member.`,
 	cmd.Flags().BoolVar(&o.NoChecksum, "no-checksum", false, "the file is a copy of etcd's database (member/snap/db), which has no checksum")
 	cmd.Flags().BoolVar(&o.OtherCluster, "other-cluster", false, "allow a snapshot of another cluster, or one that was made before a restore")
 	cmd.Flags().BoolVar(&o.DropLeases, "drop-leases", false, "remove all leases and their keys, such as the events of Kubernetes")
+	a.backupKeyFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if o.Moment, err = moment.moment(); err != nil {
 			return err
@@ -57,7 +58,7 @@ has had yet. To keep those, give the data directory of an intact member.`,
 		if o.Moment == nil {
 			o.Snapshot = args[0]
 		}
-		o.Stdin, o.Progress = a.ui.in, a.ui.progress()
+		o.Stdin, o.Progress, o.Keys = a.ui.in, a.ui.progress(), a.backupKeys(cmd.Context())
 		return a.prepareRestore(cmd.Context(), flags, o, alone)
 	}
 	return cmd

@@ -50,6 +50,9 @@ func (a *app) backupOf(ctx context.Context, cluster model.ClusterID, s peer.Stat
 		return chosen, usageError{err}
 	}
 	if !needsNoRecovery(s) {
+		if err := store.CheckKey(ctx, chosen); backup.LacksKey(err) { // the agent retries after any other error
+			return chosen, err
+		}
 		a.ui.sayVerdict(verdict)
 	}
 	return chosen, nil

@@ -80,6 +80,7 @@ members yourself with 'etcdctl member add'.`,
 	f.StringVar(&o.Unit, "unit", "", "etcd's unit on a machine without the agent (default: etcd-member.service or etcd.service)")
 	f.StringVar(&o.DataDir, "data-dir", "", "etcd's data directory on a machine without the agent (default: from etcd's unit)")
 	f.DurationVar(&timeout, "timeout", 10*time.Minute, "maximum time until etcd serves, including the download")
+	a.backupKeyFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		ctx, cancel := context.WithTimeoutCause(cmd.Context(), timeout, fmt.Errorf("timed out after %s: to allow more time, use --timeout", timeout))
 		defer cancel()
@@ -130,7 +131,7 @@ func (a *app) restore(ctx context.Context, o restore.Options, command string, ye
 	if err != nil {
 		return err
 	}
-	o.Report, o.Progress = a.step, a.ui.progress()
+	o.Report, o.Progress, o.Keys = a.step, a.ui.progress(), a.backupKeys(ctx)
 	o.Store = func(ctx context.Context, url string) (*backup.Store, error) {
 		if url == "" && cfg.Backup.URL == "" {
 			return nil, usageError{errors.New("no backup URL is configured: set backup.url in quorumd.yaml, or name the backup by its URL")}

@@ -16,6 +16,7 @@ type app struct {
 	environ []string
 	// configPath is the value of --config. If it is empty, config.Path chooses the file.
 	configPath string
+	key        givenKey
 	// parsed is set when the command line is valid. Errors before that are usage errors.
 	parsed bool
 	// warned is set after the warning about an invalid configuration was printed.
@@ -96,7 +97,10 @@ Exit codes:
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			a.parsed = true
-			return a.checkSystem(cmd)
+			if err := a.checkSystem(cmd); err != nil {
+				return err
+			}
+			return a.readGivenKey(cmd)
 		},
 	}
 	root.PersistentFlags().StringVar(&a.configPath, "config", "",

@@ -27,7 +27,7 @@ import (
 
 func (a *app) setupKubeadmCommand() *cobra.Command {
 	var manifest string
-	var dryRun bool
+	var dryRun, encrypt bool
 	cmd := &cobra.Command{
 		Use:   "setup-kubeadm",
 		Short: "Configure and start the agent next to the etcd of kubeadm",
@@ -47,6 +47,7 @@ changes a quorumd.yaml that you have written yourself.`,
 	}
 	cmd.Flags().StringVar(&manifest, "manifest", kubeadm.DefaultManifest, "the manifest of etcd's static pod; a later run uses the same one")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the configuration, and change nothing")
+	cmd.Flags().BoolVar(&encrypt, "encrypt-backups", false, "encrypt the backups with backup.key next to quorumd.yaml, which is created if it is missing")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !cmd.Flags().Changed("manifest") {
 			manifest = a.manifestPath("")
@@ -60,8 +61,16 @@ changes a quorumd.yaml that you have written yourself.`,
 			return usageError{err}
 		}
 		a.warnOfCopies(manifest)
+		if encrypt {
+			if text, err = a.withEncryption(cmd.Context(), text, dryRun); err != nil {
+				return err
+			}
+		}
 		if dryRun {
 			_, err := a.ui.out.Write(text)
+			return err
+		}
+		if err := checkBackupKey(cmd.Context(), a.quietConfig().Backup.Encryption.KeyFile); err != nil {
 			return err
 		}
 		if err := a.saveConfig(text, changes, manifest); err != nil {
@@ -74,6 +83,7 @@ changes a quorumd.yaml that you have written yourself.`,
 			return fmt.Errorf("%w; install quorumd's package, and repeat this command as root", err)
 		}
 		a.sayFilesToKeep(manifest)
+		a.sayBackupKey()
 		return a.awaitAdoption(cmd.Context())
 	}
 	return cmd

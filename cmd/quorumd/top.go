@@ -72,6 +72,7 @@ is missing, and exits with 6.`,
 	output := outputFlag(cmd, "table", "json")
 	cmd.Flags().StringVar(&snapshot, "snapshot", "", "read this snapshot instead of this node's member")
 	_ = cmd.RegisterFlagCompletionFunc("snapshot", completeFiles) // an error only means that the flag does not exist
+	a.backupKeyFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		prefix, err := parsePrefix(args)
 		if err != nil {
@@ -215,6 +216,7 @@ func (a *app) unpackSnapshot(ctx context.Context, cfg config.Config, snapshot st
 		return nil, mistake("standard input is a terminal: pipe the snapshot into the command, or name its file")
 	}
 	return restore.OpenSnapshot(ctx, cfg, "quorumd top --snapshot -", restore.Options{Snapshot: snapshot, NoChecksum: true, Stdin: a.ui.in, Progress: a.ui.progress(),
+		Keys: a.backupKeys(ctx),
 		Store: func(ctx context.Context, url string) (*backup.Store, error) {
 			if url == "" && cfg.Backup.URL == "" {
 				return nil, mistake("no backup URL is configured: set backup.url in quorumd.yaml, or name the backup by its URL")

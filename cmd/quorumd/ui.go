@@ -14,6 +14,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/quorumd/quorumd/agent/backupkey"
 	"github.com/quorumd/quorumd/agent/config"
 )
 
@@ -57,8 +58,10 @@ func isTerminal(w io.Writer) bool {
 	return err != nil || !os.SameFile(info, null)
 }
 
-// say writes one line to stderr.
-func (u *ui) say(format string, args ...any) { fmt.Fprintf(u.err, format+"\n", args...) }
+// say writes one line to stderr. It leaves out a private key, which an operator can have typed in place of any value.
+func (u *ui) say(format string, args ...any) {
+	fmt.Fprintln(u.err, backupkey.Redact(fmt.Sprintf(format, args...)))
+}
 
 // confirm asks the operator for a "yes". With --yes, it does not ask.
 func (u *ui) confirm(ctx context.Context, yes bool) error {

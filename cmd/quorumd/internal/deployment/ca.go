@@ -22,7 +22,7 @@ func CAFile(dir string) (string, error) {
 	return filepath.Join(dir, cloudconfig.CAFile), nil
 }
 
-// UpdateCA writes the files of a directory again that contain its CA. It returns the command that takes
+// UpdateCA writes the files of a directory again that contain its CA or its backup key. It returns the command that takes
 // them to a machine.
 func (c Command) UpdateCA(ctx context.Context, dir string) (command string, err error) {
 	d, _, err := readDirectory(dir)

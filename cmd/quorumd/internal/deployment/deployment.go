@@ -76,7 +76,7 @@ func (c Command) create(ctx context.Context, o Options) error {
 		return err
 	}
 	d.PinEtcd()
-	configuration := d.Config()
+	configuration, _ := o.withEncryption(d, d.Config())
 	files, err := deploymentFiles(d, configuration, cloudconfig.ConfigFile, b)
 	if err != nil {
 		return err
@@ -84,13 +84,14 @@ func (c Command) create(ctx context.Context, o Options) error {
 	if files, err = c.withMonitoring(files, o.Dir, d, configuration); err != nil {
 		return err
 	}
-	if err := createDirectory(o.Dir, 0o755, append(files, cloudconfig.File{Name: cloudconfig.ConfigFile, Mode: 0o644, Content: configuration})); err != nil {
+	if err := createDirectory(o.Dir, 0o755, append(files, configFile(configuration))); err != nil {
 		return err
 	}
+	c.sayEncryption(d, configuration, o.Dir)
 	return c.sayNextSteps(d, b, o.Dir)
 }
 
-// update writes the templates of an existing directory again. It keeps quorumd.yaml.
+// update writes the templates of an existing directory again. Only --encrypt-backups changes quorumd.yaml.
 func (c Command) update(ctx context.Context, o Options) error {
 	saved, configuration, err := readDirectory(o.Dir)
 	if err != nil {
@@ -114,13 +115,18 @@ func (c Command) update(ctx context.Context, o Options) error {
 	if err != nil {
 		return UsageError{err}
 	}
+	var edited []cloudconfig.File
+	configuration, turnsOn := o.withEncryption(d, configuration)
+	if turnsOn {
+		edited = append(edited, configFile(configuration))
+	}
 	source := filepath.Join(o.Dir, cloudconfig.ConfigFile)
 	c.SayWarningsOf(source, configuration)
 	c.warnOfBinary(o.Dir, b)
 	if d.Machines != nil {
-		err = c.updateOnMachines(ctx, o.Dir, saved, d, cloudconfig.MachineInput{Config: configuration, Source: source, Binary: b.content}, b)
+		err = c.updateOnMachines(ctx, o.Dir, saved, d, cloudconfig.MachineInput{Config: configuration, Source: source, Binary: b.content}, b, edited)
 	} else {
-		err = c.updateInAWS(ctx, o.Dir, saved, d, configuration, b)
+		err = c.updateInAWS(ctx, o.Dir, saved, d, configuration, b, edited)
 	}
 	if err != nil {
 		return err
@@ -128,6 +134,7 @@ func (c Command) update(ctx context.Context, o Options) error {
 	if warning != "" {
 		c.Say("%s", warning)
 	}
+	c.sayEncryption(d, configuration, o.Dir)
 	switch isSame := d.BinarySHA256 == saved.BinarySHA256; {
 	case isSame && o.Binary != "":
 		c.Say("The directory already had the binary %s. If you have expected a newer one, run 'make build', and repeat this command.", o.Binary)
@@ -141,7 +148,8 @@ func (c Command) update(ctx context.Context, o Options) error {
 }
 
 // updateInAWS writes the templates again. It checks the account only for a flag that has changed.
-func (c Command) updateInAWS(ctx context.Context, dir string, saved, d cloudconfig.Deployment, configuration []byte, b agentBinary) error {
+// edited has quorumd.yaml if this update turns on encryption.
+func (c Command) updateInAWS(ctx context.Context, dir string, saved, d cloudconfig.Deployment, configuration []byte, b agentBinary, edited []cloudconfig.File) error {
 	files, err := deploymentFiles(d, configuration, filepath.Join(dir, cloudconfig.ConfigFile), b)
 	if err != nil {
 		return err
@@ -168,7 +176,7 @@ func (c Command) updateInAWS(ctx context.Context, dir string, saved, d cloudconf
 		return err
 	}
 	c.warnOfBucketPolicy(dir, d)
-	return replaceFiles(dir, files)
+	return replaceFiles(dir, append(edited, files...))
 }
 
 // warnOfBucketPolicy warns before the first update of a directory whose bucket had no policy, because a

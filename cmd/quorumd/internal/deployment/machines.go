@@ -20,7 +20,7 @@ import (
 // machineFlags are only for a deployment on machines, and commonFlags are for both kinds.
 var (
 	machineFlags = []string{"nodes", "ssh-key", "etcd-url", "etcd-sha256"}
-	commonFlags  = []string{"dir", "update", "binary", "binary-url", "binary-sha256", "etcd-version", "etcd-image"}
+	commonFlags  = []string{"dir", "update", "binary", "binary-url", "binary-sha256", "etcd-version", "etcd-image", "encrypt-backups"}
 )
 
 // checkKind returns an error if a flag belongs to the other kind of deployment.
@@ -55,6 +55,12 @@ func (c Command) createOnMachines(o Options) error {
 	if in.CA, err = issuer.NewCA(d.Name, time.Now()); err != nil {
 		return fmt.Errorf("create the CA: %w", err)
 	}
+	var key []cloudconfig.File
+	if in.Config, _ = o.withEncryption(d, in.Config); o.EncryptBackups {
+		if key, err = addBackupKey(&in); err != nil {
+			return err
+		}
+	}
 	generated, err := d.MachineFiles(in)
 	files, err := withOwnFiles(d, b, generated, err)
 	if err != nil {
@@ -63,7 +69,7 @@ func (c Command) createOnMachines(o Options) error {
 	if files, err = c.withMonitoring(files, o.Dir, d, in.Config); err != nil {
 		return err
 	}
-	files = append(files, cloudconfig.File{Name: cloudconfig.ConfigFile, Mode: 0o644, Content: in.Config}, environment,
+	files = append(slices.Concat(files, key), configFile(in.Config), environment,
 		cloudconfig.File{Name: cloudconfig.CAFile, Mode: cloudconfig.SecretMode, Content: []byte(in.CA)},
 		cloudconfig.File{Name: ".gitignore", Mode: 0o644, Content: []byte("# Several files here contain the key of the CA.\n*\n")})
 	if err := createDirectory(o.Dir, 0o700, files); err != nil {
@@ -72,6 +78,7 @@ func (c Command) createOnMachines(o Options) error {
 	c.sayMachines(d, b, o.Dir)
 	c.Say("The cluster has TLS. Each user that can read this directory can get access to etcd, so keep it secret.")
 	c.Say("Each machine keeps only the backups that it makes, until you give all machines one store (docs/machines.md).")
+	c.sayEncryption(d, in.Config, o.Dir)
 	if len(d.Machines.SSHKeys) == 0 {
 		c.Say("The files for Ignition have no SSH key. Unless your provider installs one, add it with --update --ssh-key FILE.")
 	}
@@ -82,7 +89,8 @@ func (c Command) createOnMachines(o Options) error {
 }
 
 // updateOnMachines writes the generated files again. It keeps the CA, quorumd.yaml and the operator's other files.
-func (c Command) updateOnMachines(ctx context.Context, dir string, saved, d cloudconfig.Deployment, in cloudconfig.MachineInput, b agentBinary) error {
+// edited is that of [Command.updateInAWS].
+func (c Command) updateOnMachines(ctx context.Context, dir string, saved, d cloudconfig.Deployment, in cloudconfig.MachineInput, b agentBinary, edited []cloudconfig.File) error {
 	if err := checkNewList(*saved.Machines, *d.Machines); err != nil {
 		return UsageError{err}
 	}
@@ -92,6 +100,13 @@ func (c Command) updateOnMachines(ctx context.Context, dir string, saved, d clou
 	}
 	if in.Own, err = readOwnFiles(dir); err != nil {
 		return UsageError{err}
+	}
+	if len(edited) > 0 {
+		key, err := addBackupKey(&in)
+		if err != nil {
+			return err
+		}
+		edited = append(key, edited...)
 	}
 	generated, err := d.MachineFiles(in)
 	files, err := withOwnFiles(d, b, generated, err)
@@ -104,7 +119,7 @@ func (c Command) updateOnMachines(ctx context.Context, dir string, saved, d clou
 	for _, lack := range d.LacksOfNewMachine(in) {
 		c.warn("%s.", lack)
 	}
-	return replaceFiles(dir, files)
+	return replaceFiles(dir, append(edited, files...))
 }
 
 // sayMachineUpdate prints how the machines get an update.

@@ -16,6 +16,8 @@ type Options struct {
 	Given       cloudconfig.Deployment
 	Dir, Binary string
 	Update      bool
+	// EncryptBackups adds backup.encryption to quorumd.yaml, which alone saves that choice.
+	EncryptBackups bool
 	// Machines and SSHKeyFile have the flags for a list of machines.
 	Machines   cloudconfig.Machines
 	SSHKeyFile string
@@ -31,6 +33,8 @@ func (o Options) checkFlags() error {
 	switch {
 	case o.has("config"):
 		return errors.New("init does not use --config: edit the quorumd.yaml that init writes, and run init again with --update")
+	case o.Update && o.has("encrypt-backups") && !o.EncryptBackups:
+		return errors.New("no flag turns encryption off: remove backup.encryption from quorumd.yaml, and keep the key for the old backups")
 	case o.has("binary") && o.Given.BinaryURL != "":
 		return errors.New("--binary cannot be used together with --binary-url")
 	case (o.Given.BinaryURL == "") != (o.Given.BinarySHA256 == ""):
@@ -65,7 +69,7 @@ func (o Options) applyTo(d cloudconfig.Deployment) (cloudconfig.Deployment, erro
 			d.EtcdVersion = g.EtcdVersion
 		case "etcd-image":
 			d.EtcdImage = g.EtcdImage
-		case "update", "dir", "binary-sha256":
+		case "update", "dir", "binary-sha256", "encrypt-backups":
 		case "nodes", "ssh-key", "etcd-url", "etcd-sha256": // see applyToMachines
 		default:
 			fixed = append(fixed, "--"+flag)

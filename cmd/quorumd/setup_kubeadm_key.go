@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/quorumd/quorumd/agent/backupkey"
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/durable"
+	cloudconfig "github.com/quorumd/quorumd/cloud-config"
+	"github.com/quorumd/quorumd/cmd/quorumd/internal/deployment"
+)
+
+// withEncryption returns the configuration for setup-kubeadm --encrypt-backups. Unless dryRun is set, it also creates
+// the key. It never replaces a key that the configuration already names.
+func (a *app) withEncryption(ctx context.Context, text []byte, dryRun bool) ([]byte, error) {
+	if a.quietConfig().Backup.Encryption.On() {
+		return text, nil
+	}
+	path, err := filepath.Abs(config.Path(a.configPath, a.environ))
+	if err != nil {
+		return nil, err
+	}
+	key := filepath.Join(filepath.Dir(path), cloudconfig.BackupKeyFile)
+	text = cloudconfig.WithEncryption(text, config.BackupEncryption{KeyFile: key})
+	c, _, err := config.Parse(path, text, nil)
+	if err != nil || dryRun {
+		return text, err
+	}
+	if _, err := os.Lstat(path); err == nil && a.sourceManifest() == "" {
+		return nil, mistake("this command has not written %s, so it does not change it: set backup.encryption.key_file yourself (docs/encryption.md, Turn it on)", path)
+	}
+	return text, a.ensureBackupKey(ctx, backupkey.File(key), c.Backup.URL)
+}
+
+// ensureBackupKey creates no key if the store has encrypted backups, because the node could not read them.
+func (a *app) ensureBackupKey(ctx context.Context, key backupkey.File, url string) error {
+	if _, err := os.Lstat(string(key)); !errors.Is(err, fs.ErrNotExist) {
+		return checkBackupKey(ctx, string(key))
+	}
+	store, err := a.backupStore(ctx, url)
+	encrypted := 0
+	if err == nil {
+		_, encrypted, err = store.CountSnapshots(ctx)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("look for backups that already have a key: %w", err)
+	}
+	if encrypted > 0 {
+		return mistake("%s already has encrypted backups: put their key into %s, and repeat this command; if it is lost, see docs/encryption.md, Restore with another key", url, key)
+	}
+	if err = durable.MkdirAll(filepath.Dir(string(key)), 0o755); err == nil {
+		_, err = backupkey.Renew(ctx, key)
+	}
+	if err != nil {
+		return fmt.Errorf("create the backup key: %w; repeat this command as root", err)
+	}
+	a.ui.say("Created %s. Copy it to the same path on the other nodes before you run this command there.", clean(key.String()))
+	return nil
+}
+
+// checkBackupKey returns an error if the agent could not encrypt with a file. The path can be empty.
+func checkBackupKey(ctx context.Context, path string) error {
+	if path == "" {
+		return nil
+	}
+	if _, err := backupkey.Load(ctx, backupkey.File(path)); err != nil {
+		return usageError{err}
+	}
+	return nil
+}
+
+func (a *app) sayBackupKey() {
+	e := a.quietConfig().Backup.Encryption
+	if e.KeyFile == "" {
+		return
+	}
+	a.ui.say("The agent encrypts the backups with the key in %s.\n%s", clean(e.KeyFile), deployment.KeepBackupKey)
+	if len(e.Recipients) == 0 {
+		a.ui.say(deployment.OfflineBackupKey)
+	}
+}
