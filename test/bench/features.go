@@ -37,11 +37,12 @@ func allFeatures(s3URL string) func(*processhosts.Config) {
 	}
 }
 
-// asInitOnAWS gives the agents the settings that quorumd init writes for AWS.
+// asInitOnAWS gives the agents the settings that quorumd init --encrypt-backups writes for AWS.
 func asInitOnAWS(s3URL string) func(*processhosts.Config) {
 	return func(c *processhosts.Config) {
 		processhosts.InitSettings(c)
 		allFeatures(s3URL)(c)
+		c.AgentEnv = append(c.AgentEnv, processhosts.KeyInParameter().Env...)
 		c.AgentEnv = append(c.AgentEnv, "QUORUMD_BACKUP_KEEP=8", "QUORUMD_BACKUP_KEEP_HOURLY=24", "QUORUMD_BACKUP_KEEP_DAILY=30",
 			"QUORUMD_IMAGE_PARAMETER=/quorumd/etcd/image", "QUORUMD_IMAGE_READ_TEMPLATE=false")
 	}

@@ -41,6 +41,8 @@
 //	top-files
 //	         how the CPU time and the memory of quorumd top grow with the data
 //	compress how long a compressed backup takes, compared with etcdctl, zstd and an upload
+//	encrypt, encrypt-replay
+//	         how much longer a backup, a restore and a replay take with encryption
 //	upload   the memory of an agent that uploads 200 MB and 2 GB to S3; how the time of a backup and
 //	         of a restore grows; a restore, compared with a download, zstd and etcdutl
 //	recover  how long the remaining member takes to serve clients again after the loss of two of
@@ -138,6 +140,8 @@ var parts = []struct {
 	{"top", measureTop},
 	{"top-files", measureTopFiles},
 	{"compress", measureCompress},
+	{"encrypt", measureEncrypt},
+	{"encrypt-replay", measureEncryptedReplay},
 	{"upload", measureUpload},
 	{"recover", measureRecover},
 }
@@ -175,7 +179,7 @@ func newRoot() *cobra.Command {
 	f.IntSliceVar(&o.sizes, "sizes", []int{3, 5}, `cluster sizes for the parts "replace" and "stuck"`)
 	f.IntSliceVar(&o.waiters, "waiters", []int{100, 1000, 5000}, `numbers of waiting nodes for the part "lock"`)
 	f.IntVar(&o.mib, "mib", values, `size of the large database for the parts "defrag" and "recover", in MiB`)
-	f.Float64Var(&o.scale, "scale", 1, `factor for the sizes of the databases in the parts "backup", "history", "undelete", "verify", "top", "top-files", "compress" and "upload"`)
+	f.Float64Var(&o.scale, "scale", 1, `factor for the sizes of the databases in the parts "backup", "history", "undelete", "verify", "top", "top-files", "compress", "encrypt" and "upload"`)
 	f.StringVar(&o.etcd, "etcd", "3.6", "minor version of etcd; must be the name of a directory in test/etcd")
 	f.StringVar(&o.quorumd, "quorumd", "", "path of the agent's stripped binary (default: build the agent from this checkout)")
 	f.StringVar(&o.logs, "logs", "", "directory for the logs of all nodes (default: no logs)")

@@ -49,6 +49,7 @@ type lab struct {
 	t       *testing.T
 	fleet   *processhosts.Fleet
 	clients *clients
+	key     processhosts.BackupKey
 	counts  *tally
 	excuses []excuse
 	// breaks are the times at which the data went back under the same id.
@@ -72,6 +73,11 @@ func newLab(t *testing.T, s setup, bin processhosts.Binaries, s3 string, counts 
 	}
 	if s.platform == single {
 		env = append(env, "QUORUMD_ETCD_UNIT=none")
+	}
+	if s.encrypts {
+		l.key, err = processhosts.NewBackupKey(t.Context(), s.platform == aws, logs)
+		l.must(err)
+		env = append(env, l.key.Env...)
 	}
 	cfg := processhosts.Config{Binaries: bin, Logs: logs, Hook: patience, AgentEnv: env, Backups: true, LocalStores: s.store == local}
 	cfg.EtcdEnv = []string{"ETCD_UNSAFE_NO_FSYNC=true"} // all fleets share one disk, and only processes end

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -41,10 +42,12 @@ const (
 type setup struct {
 	platform platform
 	store    storeKind
+	// encrypts reports whether the backups are encrypted, with a key that changes between a mistake and its undo.
+	encrypts bool
 }
 
-// setups are used in turn.
-var setups = []setup{{single, local}, {aws, shared}, {static, local}, {aws, local}, {single, shared}, {static, shared}}
+// setups are used in turn. Each second round reverses the choice of encryption.
+var setups = []setup{{single, local, true}, {aws, shared, true}, {static, local, true}, {aws, local, false}, {single, shared, false}, {static, shared, false}}
 
 // plan returns the events of a seed: one that ends the history, one that must leave no gap, and any other one, in a
 // random order. Pruning follows the first of these at some point.
@@ -76,6 +79,7 @@ func TestSeeds(t *testing.T) {
 	var room places
 	for seed := range *seedCount {
 		s := setups[seed%len(setups)]
+		s.encrypts = s.encrypts == (seed/len(setups)%2 == 0)
 		t.Run(fmt.Sprintf("%03d-%s-%s", seed, s.platform, s.store), func(t *testing.T) {
 			t.Parallel()
 			t.Cleanup(room.leave)
@@ -85,20 +89,33 @@ func TestSeeds(t *testing.T) {
 			l := newLab(t, s, bin, s3.URL, counts)
 			for i, e := range s.plan(seeds.Rand(t.Name())) {
 				// Each step has its own generator, so that no result changes a later choice.
-				l.step(e, seeds.Rand(fmt.Sprint(t.Name(), " step ", i)))
+				l.step(e, s.encrypts && i == 1, seeds.Rand(fmt.Sprint(t.Name(), " step ", i)))
 			}
 		})
 	}
 }
 
 // step makes a mistake, lets an event happen, judges each node, and undoes the mistake.
-func (l *lab) step(e event, r *rand.Rand) {
+func (l *lab) step(e event, changesKey bool, r *rand.Rand) {
 	m, undoOn := l.makeMistake(r), r.IntN(l.size())
+	if changesKey {
+		l.changeKey()
+	}
 	l.note("EVENT %s", e.name)
 	e.happen(l, r)
 	l.counts.add(fmt.Sprintf("%s, %s store", e.name, l.store), 1)
 	l.awaitWrites(5)
 	l.undo(m, l.judgeAll()[undoOn])
+}
+
+// changeKey takes the steps of the manual.
+func (l *lab) changeKey() {
+	h := l.fleet.Hosts()[0]
+	renewed := l.run(h, l.key.Renew)
+	l.must(renewed.failure())
+	made := l.run(h, "quorumd backup now --output json")
+	l.must(unless(strings.Contains(made.out, strings.TrimSpace(renewed.out)), "the backup lacks the new key: %s%s", made, made.out))
+	l.counts.add("~ keys changed", 1)
 }
 
 // tally counts what has happened in all seeds.

@@ -72,6 +72,17 @@ type lab struct {
 
 // newLab returns a healthy cluster. Its nodes run the given binary, or the one under test if that is "".
 func newLab(t *testing.T, p platform, binary string, agentEnv ...string) *lab {
+	l := openLab(t, binary, processhosts.Config{AgentEnv: agentEnv})
+	l.launch(p)
+	l.until(patience, "a healthy cluster", func(context.Context) error { return allHealthy(l.statuses()) })
+	l.awaitWrite(l.nodes[0], soon)
+	l.original = l.writer.newest()
+	l.takeBackup()
+	return l
+}
+
+// openLab returns a lab without nodes.
+func openLab(t *testing.T, binary string, cfg processhosts.Config) *lab {
 	l := &lab{t: t, writer: &writer{}}
 	bin, err := programs()
 	l.must(err)
@@ -83,14 +94,10 @@ func newLab(t *testing.T, p platform, binary string, agentEnv ...string) *lab {
 	t.Cleanup(done)
 	logs, err := os.MkdirTemp("", "restores-")
 	l.must(err)
-	l.fleet, err = processhosts.New(processhosts.Config{Binaries: bin, Logs: logs, Backups: true, Hook: patience, AgentEnv: agentEnv})
+	cfg.Binaries, cfg.Logs, cfg.Backups, cfg.Hook = bin, logs, true, patience
+	l.fleet, err = processhosts.New(cfg)
 	l.must(err)
 	t.Cleanup(l.close)
-	l.launch(p)
-	l.until(patience, "a healthy cluster", func(context.Context) error { return allHealthy(l.statuses()) })
-	l.awaitWrite(l.nodes[0], soon)
-	l.original = l.writer.newest()
-	l.takeBackup()
 	return l
 }
 

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/quorumd/quorumd/test/kit/seeds"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 var seedCount = flag.Int("seeds", 2, "number of seeds of TestSeeds; the even ones run on static, and the odd ones on AWS")
@@ -22,13 +24,29 @@ func TestSeeds(t *testing.T) {
 		p := platforms[seed%len(platforms)]
 		t.Run(fmt.Sprintf("%s-%03d", p, seed), func(t *testing.T) {
 			t.Parallel()
-			o := operator{newLab(t, p, ""), seeds.Rand(t.Name())}
+			o := operator{labOfSeed(t, p, seed), seeds.Rand(t.Name())}
 			choice := o.work()
 			o.checkNoVainWait(o.nodes...)
 			cluster := o.finish(choice)
 			t.Logf("restored: %t, acknowledged writes: %d", cluster != o.original, len(o.writer.all()))
 		})
 	}
+}
+
+// labOfSeed encrypts the backups of two seeds in three. Their key changes after the backup that the operator restores.
+func labOfSeed(t *testing.T, p platform, seed int) *lab {
+	if seed%3 == 2 {
+		return newLab(t, p, "")
+	}
+	key, err := processhosts.NewBackupKey(t.Context(), p == aws, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := newLab(t, p, "", key.Env...)
+	l.repeat(l.nodes[0], key.Renew)
+	out := l.repeat(l.nodes[0], "quorumd backup now")
+	l.must(unless(strings.Contains(out, "encrypted"), "the backup is plain: %s", out))
+	return l
 }
 
 // operator takes the steps of the manual, with random mistakes between them. The number of random choices never

@@ -26,7 +26,7 @@ exec >&2
 
 # program:package for each program from Debian. A program can also be the path of a file.
 needs="gcc:gcc /usr/include/stdlib.h:libc6-dev
-       bzip2:bzip2 gzip:gzip pzstd:zstd tar:tar xz:xz-utils zip:zip zstd:zstd
+       age:age bzip2:bzip2 gzip:gzip pzstd:zstd tar:tar xz:xz-utils zip:zip zstd:zstd
        busctl:systemd journalctl:systemd systemd-analyze:systemd
        curl:curl openssl:openssl git:git groff:groff-base make:make shasum:perl strace:strace
        /usr/bin/python3:python3" # runs cloud-init
