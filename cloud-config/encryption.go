@@ -62,3 +62,13 @@ func withoutBackupKeys(all []file, e config.BackupEncryption) []file {
 		return (e.On() || f.path == MachineBackupKey) && backupkey.HasPrivate(f.content)
 	})
 }
+
+// strayKeyWarnings names the files with a private key that the agents do not use.
+func strayKeyWarnings(own []File, e config.BackupEncryption) (warnings []string) {
+	for _, f := range own {
+		if e.On() && machineOwnDir+f.Name != e.KeyFile && backupkey.HasPrivate(string(f.Content)) {
+			warnings = append(warnings, fmt.Sprintf("%s gives each machine the private key in %s: if that is your offline key, move it out of the directory, and update again", ScriptFile, f.Name))
+		}
+	}
+	return warnings
+}

@@ -66,11 +66,12 @@ func TestScriptLosesNoBackupKey(t *testing.T) {
 		refuses         bool
 		archives        int
 	}{
-		"a new machine":      {script: a},
-		"a new key":          {machine: a, script: b + a},
-		"an outdated script": {machine: b + a, script: a, refuses: true},
-		"a removed key":      {machine: b + a, script: b, archives: 1},
-		"no encryption":      {machine: a},
+		"a new machine":         {script: a},
+		"a new key":             {machine: a, script: b + a},
+		"an outdated script":    {machine: b + a, script: a, refuses: true},
+		"a replaced key on top": {machine: b + a, script: a + b, refuses: true},
+		"a removed key":         {machine: b + a, script: b, archives: 1},
+		"no encryption":         {machine: a},
 	} {
 		cmd := exec.Command("sh", "-euc", "work=. backup_key=key cluster=etcd; refuse() { exit 1; }; sync() { :; }\n"+functions+"\ncheck_backup_key; archive_backup_key")
 		cmd.Dir = t.TempDir()

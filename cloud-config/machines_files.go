@@ -117,6 +117,7 @@ func (d Deployment) LacksOfNewMachine(in MachineInput) (lacks []string) {
 			lacks = commentWarnings(f)
 		}
 	}
+	lacks = append(lacks, strayKeyWarnings(in.Own, c.Backup.Encryption)...)
 	credentials := cmp.Or(variables["AWS_ACCESS_KEY_ID"], variables["AWS_SHARED_CREDENTIALS_FILE"], variables["AWS_CONFIG_FILE"])
 	if strings.HasPrefix(c.Backup.URL, "s3:") && credentials == "" {
 		lacks = append(lacks, fmt.Sprintf("a new machine cannot reach %s: write AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to %s in the directory, and update again", c.Backup.URL, EnvironmentFile))

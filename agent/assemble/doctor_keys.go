@@ -3,6 +3,7 @@ package assemble
 import (
 	"context"
 	"errors"
+	"os"
 	"slices"
 
 	"github.com/quorumd/quorumd/agent/backup"
@@ -31,6 +32,11 @@ func encryptionOf(ctx context.Context, store *backup.Store) (e doctor.Encryption
 	keys, encrypted := store.Keys(), 0
 	e.On = keys.Encrypts()
 	_, e.Key = keys.Own(ctx, backupkey.Now)
+	if file, ok := keys.Source.(backupkey.File); ok {
+		if info, err := os.Stat(string(file)); err == nil && info.Mode()&0o044 != 0 {
+			e.OpenFile = string(file)
+		}
+	}
 	if e.Plain, encrypted, e.Unknown = store.CountSnapshots(ctx); !e.On && encrypted == 0 {
 		return doctor.Encryption{}
 	}

@@ -66,7 +66,10 @@ func (s *Store) decrypt(ctx context.Context, r io.Reader, recipients []string) (
 	if err != nil {
 		return nil, err
 	}
-	return keys.Decrypt(r)
+	if r, err = keys.Decrypt(r); LacksKey(err) { // the file was written for these keys
+		return nil, fmt.Errorf("%w: its header no longer fits the key %s; another of its keys can still work", backupkey.ErrChanged, keys)
+	}
+	return r, err
 }
 
 // asDamage makes the error of a changed file match ErrDamaged. The error of a missing key never does.

@@ -130,7 +130,7 @@ func TestChangedEncryptedFiles(t *testing.T) {
 			}
 		}
 		change(b.dataFile(), func(err error) bool {
-			return errors.Is(err, ErrDamaged) != LacksKey(err) && strings.Contains(err.Error(), b.Recipients[0])
+			return errors.Is(err, ErrDamaged) && !LacksKey(err) && strings.Contains(err.Error(), b.Recipients[0])
 		}, func() error { return s.Download(t.Context(), b, io.Discard) })
 		change(rangesOf(t, s, 1)[0].End.file.name, func(err error) bool { return errors.Is(err, ErrLogDamaged) }, func() error { return readAllLog(t, s) })
 	}

@@ -53,7 +53,7 @@ func Parse(text, where string) (k Keys, _ error) {
 		k.public, k.private = append(k.public, key.Recipient().String()), append(k.private, key)
 	}
 	if len(k.public) == 0 {
-		return k, fmt.Errorf("%s has no key: put your copy of the backup key there", where)
+		return k, fmt.Errorf("%s has no key: put your copy of the backup key there, or remove it before you create a new key", where)
 	}
 	return k, nil
 }

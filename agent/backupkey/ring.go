@@ -53,9 +53,6 @@ const (
 // Encrypts reports whether new backups must be encrypted.
 func (r *Ring) Encrypts() bool { return r != nil && r.Source != nil }
 
-// IsEmpty reports whether nothing names a private key.
-func (r *Ring) IsEmpty() bool { return r == nil || r.Source == nil && len(r.Given.public) == 0 }
-
 func (r *Ring) lastReading() reading {
 	r.mu.Lock()
 	defer r.mu.Unlock()

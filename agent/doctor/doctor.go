@@ -124,7 +124,7 @@ func Examine(f Facts) []Finding {
 		}
 	}
 	for _, w := range f.warnings() {
-		if w.Name == model.WarnBackupKeyMissing && f.Encryption.Key != nil { // that warning only refers to this examination
+		if w.Name == model.WarnBackupKeyMissing && f.Encryption.Key != nil { // the finding below says more
 			continue
 		}
 		out = append(out, Finding{Word: w.Name, Failed: f.isFailure(w), Detail: w.Detail, Accepted: warn.IsAccepted(f.Accepted, w.Name)})

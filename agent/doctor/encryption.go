@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/shell"
 )
 
 // Encryption compares the keys of a node with its backup store. It is zero if neither uses encryption.
@@ -13,6 +14,8 @@ type Encryption struct {
 	On bool
 	// Key is why the node cannot read its keys, or cannot decrypt the newest backup.
 	Key error
+	// OpenFile is the file of the keys if other users can read it.
+	OpenFile string
 	// Lacks has the public keys that only older backups need, and that the node does not have.
 	Lacks []string
 	// Plain is the number of snapshots without encryption. PlainLog reports whether a part of the log has none.
@@ -26,8 +29,11 @@ func (e Encryption) report(add func(word string, failed bool, format string, arg
 	if e.Key != nil {
 		add(model.WarnBackupKeyMissing, true, "%v", e.Key)
 	}
+	if e.OpenFile != "" {
+		add(WarnProductionChecklist, false, "other users can read the backup key; run: %s", shell.Command("chmod 600", e.OpenFile))
+	}
 	if len(e.Lacks) > 0 {
-		add(WarnProductionChecklist, false, "older backups need the key %s, which this node lacks; keep your copy of it; to see these backups, run: quorumd backup list --limit 0", strings.Join(e.Lacks, " and "))
+		add(WarnProductionChecklist, false, "this node cannot decrypt some older backups, because it lacks %s; to see all keys that can, such as an offline one, run: quorumd backup list --limit 0", strings.Join(e.Lacks, " and "))
 	}
 	if e.On && (e.Plain > 0 || e.PlainLog) {
 		add(WarnProductionChecklist, false, "the store still has %s; see docs/encryption.md, Remove the plain backups", e.plainFiles())

@@ -21,7 +21,7 @@ func TestBackupKeyWarnings(t *testing.T) {
 		"an agent starts":    {own: has("a"), other: model.BackupKeys{Encrypts: true}},
 		"an earlier release": {own: has("a"), want: "i-1 does not encrypt its backups, although i-2 does"},
 		"this node is plain": {other: has("a"), want: "i-2 does not encrypt its backups, although i-1 does"},
-		"half of a change":   {own: has("b", "a"), other: has("a"), want: "i-1 cannot decrypt the newest backups, because it lacks the key b"},
+		"half of a change":   {own: has("b", "a"), other: has("a"), want: "i-1 lacks the key with which i-2 encrypts backups (b)"},
 		"a key for each":     {own: has("b"), other: has("a"), store: "own"},
 		"turned off":         {other: model.BackupKeys{Newest: []string{"a"}}, want: "i-2 cannot decrypt"},
 		"a lost file":        {own: has("a"), other: model.BackupKeys{Encrypts: true, Err: "gone"}, want: "i-1 cannot read its backup key: gone"},

@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"strings"
 	"testing"
 )
 
@@ -12,6 +13,10 @@ func TestSetupKubeadmEncrypts(t *testing.T) {
 	n.await(exitOK, "(?s)Created the file .*not next to the backups", "setup-kubeadm", "--encrypt-backups")
 	n.await(exitOK, "encrypted", "backup", "verify")
 	n.await(exitOK, "^Kept ", "setup-kubeadm", "--encrypt-backups")
+	n.must(os.Chmod(n.path("backup.key"), 0o644))
+	if out, _ := n.quorumd("doctor"); !strings.Contains(out, "other users can read the backup key") {
+		t.Errorf("quorumd doctor accepts the mode of the key:\n%s", out)
+	}
 
 	n.must(os.Rename(n.path("backup.key"), n.path("copy.key")))
 	n.await(exitUsage, "backup.key does not exist", "setup-kubeadm", "--encrypt-backups")

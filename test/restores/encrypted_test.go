@@ -62,7 +62,11 @@ func TestEncryptedLoss(t *testing.T) {
 	l.awaitSecrets()
 	l.says(true, processhosts.KeyInParameter().Renew, "Created")
 	l.repeat(l.node, "quorumd backup now")
-	l.awaitOutput(l.node, "quorumd doctor", "older backups need the key")
+	l.awaitOutput(l.node, "quorumd doctor", "cannot decrypt some older backups")
+	l.writeSecret()
+	history := fmt.Sprint("quorumd backup history --values ", secretKey, l.secrets)
+	l.awaitOutput(l.node, history, fmt.Sprint(secretValue, l.secrets))
+	l.says(false, history, "is encrypted for the key")
 
 	l.restoreByHand(name, offline)
 	found, err := plaintext.Find(l.fleet.LogDir(), "AGE-SECRET-KEY-1")

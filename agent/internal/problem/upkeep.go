@@ -70,11 +70,12 @@ var (
 			explained("Within the last hour, the agent that uploads the log has missed a segment or a snapshot in the backup store. It then begins a new range with a new snapshot, at most three times in six hours. The moments that needed the missing files cannot be restored.", "Find out what has deleted the files, for example a rule of the bucket or a new mount. Run `quorumd backup verify` and `quorumd backup list --log` to see what is left. If the warning says that the newest writes cannot be restored, run `quorumd backup now`.")
 	NewestLost = BackupsLost.or(storeLacks+"[; the newest writes cannot be restored until the next snapshot]", decide("To make one, run", backupNow))
 
-	BackupKeyMissing = warning("BackupKeyMissing", Fails|Uploads, firstSteps, "{node} cannot decrypt the newest backups[, because it lacks the key {name}]", decide("Give it that key; to see where, run on {node}", "quorumd doctor")).
-				explained("A node cannot read its backup key, or lacks the key of the newest backups. It could not restore them. Without any key, it uploads nothing.", "Run `quorumd doctor` on that node, which names the key and its place. Put your copy of the key there, and keep the keys that are already there. The agent reads it within a minute.")
-	BackupKeyUnread = BackupKeyMissing.or("{node} cannot read its backup key[: {error}]", decide("To see why, run on {node}", "quorumd doctor"))
-	BackupsPlain    = warning("BackupsPlain", Uploads, firstSteps, "{node} does not encrypt its backups, although {node2} does", decide("Give all nodes the same release and backup.encryption", "")).
-			explained("Some nodes encrypt their backups, but another one uploads plain text whenever it makes the backups. It also cannot restore the encrypted ones.", "Give that node this release of quorumd, the key, and the section `backup.encryption` of the others. Then restart its agent.")
+	BackupKeyMissing = warning("BackupKeyMissing", Fails|Uploads, firstSteps, "{node} cannot decrypt the newest backups[, because it lacks the key {name}]", decide("Give all nodes the same keys (docs/encryption.md, If a key is missing)", "")).
+				explained("A node cannot read its backup key, or lacks the key of the newest backups. It could not restore them. Without any key, it uploads nothing.", "Add the key to the file or the parameter in that node's `backup.encryption`, and keep the keys that are already there. The agent reads it within a minute.")
+	BackupKeyDiffers = BackupKeyMissing.or("{node} lacks the key with which {node2} encrypts backups[ ({name})]", BackupKeyMissing.Step)
+	BackupKeyUnread  = BackupKeyMissing.or("{node} cannot read its backup key[: {error}]", BackupKeyMissing.Step)
+	BackupsPlain     = warning("BackupsPlain", Uploads, firstSteps, "{node} does not encrypt its backups, although {node2} does", decide("Give all nodes the same release and backup.encryption", "")).
+				explained("Some nodes encrypt their backups, but another one uploads plain text whenever it makes the backups. It also cannot restore the encrypted ones.", "Give that node this release of quorumd, the key, and the section `backup.encryption` of the others. Then restart its agent.")
 
 	V2Keys = warning("V2Keys", 0, firstSteps, "etcd has keys of the v2 API: no backup contains them, a recovery loses them, and etcd 3.6 does not start with them",
 		decide("Move their clients to the v3 API, then delete the keys", "")).

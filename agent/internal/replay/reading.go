@@ -48,7 +48,12 @@ func (r *reading) readAll(ctx context.Context) error {
 			r.at = s.log.Mark
 		default:
 			r.Report("the log has " + s.String())
-			if err := r.readSpan(ctx, s, 0); err != nil {
+			switch err := r.readSpan(ctx, s, 0); {
+			case backup.LacksKey(err) && r.cluster != r.Clusters[len(r.Clusters)-1]: // its key can have ended with its nodes
+				r.stopped = err.Error()
+			case backup.LacksKey(err):
+				return fmt.Errorf("%w; if only earlier backups need that key, choose a shorter --since", err)
+			case err != nil:
 				return err
 			}
 		}

@@ -50,7 +50,12 @@ func backupKeyWarnings(p *know.Pass, w *warn.List) {
 			continue
 		}
 		for _, other := range all {
-			if key := h.Lacks(other.BackupKeys); key != "" && other.store == h.store {
+			switch key := h.Lacks(other.BackupKeys); {
+			case key == "" || other.store != h.store:
+			case slices.Contains(other.Uploads, key):
+				w.Add(problem.BackupKeyDiffers, say.Node(h.node), say.Node(other.node), say.Name(key))
+				return
+			default:
 				w.Add(problem.BackupKeyMissing, say.Node(h.node), say.Name(key))
 				return
 			}

@@ -211,10 +211,9 @@ func (o *opener) fromStream(ctx context.Context, r io.Reader) (*Snapshot, error)
 	return s, err
 }
 
-// decrypted returns the content of r if that is a file of age, and there is a key. For all other input, package
-// unpack reports what is wrong.
+// decrypted returns the content of r if that is a file of age.
 func (o *opener) decrypted(ctx context.Context, r io.Reader) (io.Reader, error) {
-	if o.Keys.IsEmpty() {
+	if o.Keys == nil {
 		return r, nil
 	}
 	r, head := peek(r, len(backupkey.Magic))

@@ -2,6 +2,7 @@ package deployment
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -57,10 +58,11 @@ func keyFileIn(dir string, e config.BackupEncryption) string {
 // sayEncryption says what the operator must keep.
 func (c Command) sayEncryption(d cloudconfig.Deployment, configuration []byte, dir string) {
 	e := d.Encryption(configuration)
-	switch file := keyFileIn(dir, e); {
+	file := keyFileIn(dir, e)
+	switch _, missing := os.Stat(file); {
 	case e.KeyParameter != "":
 		c.Say("The nodes encrypt the backups. The first one creates the key in the SSM parameter %s.", e.KeyParameter)
-	case file != "" && d.Machines != nil:
+	case missing == nil && d.Machines != nil:
 		c.Say("The machines encrypt the backups with the key in %s.", file)
 		c.Say("The files for Ignition lack that key, because they can become user data. A new Flatcar or Fedora CoreOS makes no backups until you also run %s there.", cloudconfig.ScriptFile)
 	default:
