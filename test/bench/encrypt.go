@@ -80,10 +80,12 @@ func measureEncrypt(ctx context.Context, b *bench) error {
 			}
 			return took.Seconds(), err
 		})
+		plainKiB, errPlain := peakKiB(both[0].Hosts()[0].Machine().UnitPID(processhosts.AgentUnit))
 		kib, errPeak := peakKiB(both[1].Hosts()[0].Machine().UnitPID(processhosts.AgentUnit))
-		if err := errors.Join(err, errPeak); err != nil {
+		if err := errors.Join(err, errPlain, errPeak); err != nil {
 			return err
 		}
+		b.add("encrypt", "highest resident memory of the agent without encryption", "MiB", []float64{plainKiB / 1024})
 		b.add("encrypt", "highest resident memory of the agent that encrypts", "MiB", []float64{kib / 1024}).atMost(100)
 		return b.compareTwins("encrypt", "a restore of "+sizeName(size), 1.1, func(i int) (float64, error) {
 			took, err := b.restoreBackup(ctx, both[i], both[i].Hosts()[0], names[i])
