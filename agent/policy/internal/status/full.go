@@ -24,7 +24,7 @@ func fullMember(p *know.Pass) string {
 	for _, v := range advice.Voters(p) {
 		h := p.View.Health[v.Member]
 		switch {
-		case !probedNow(p, h):
+		case !advice.ProbedNow(p, h):
 		case h.Value.NoSpace:
 			return v.Name()
 		case h.Value.ReadOnly:
@@ -62,7 +62,7 @@ func knowsNoSizes(a *adviser) bool { return a.Spaces == nil }
 
 func askMember(a *adviser) model.NextStep {
 	for _, v := range advice.Voters(a.Pass) {
-		if _, serves := lastServed(a.Pass, v); serves && v.Instance != "" {
+		if _, serves := advice.LastServed(a.Pass, v); serves && v.Instance != "" {
 			return a.about(v, problem.FullWithoutDetails.Step)
 		}
 	}

@@ -66,7 +66,7 @@ func newAdviser(p *know.Pass, verdicts map[model.Concern]model.Verdict) *adviser
 	c := &a.count
 	for _, v := range advice.Voters(p) {
 		c.voters++
-		if _, serves := lastServed(p, v); serves {
+		if _, serves := advice.LastServed(p, v); serves {
 			c.serving++
 		} else {
 			a.unhealthy = append(a.unhealthy, v)

@@ -38,7 +38,7 @@ func explainDiagnosis(a *adviser) model.NextStep {
 
 func noResponseCause(a *adviser) cause {
 	c := a.is(problem.NoVoterResponds)
-	if !allProbed(a.Pass) {
+	if !advice.AllProbed(a.Pass) {
 		return c.unknown()
 	}
 	return c
@@ -106,7 +106,7 @@ func checkOtherMachines(a *adviser) model.NextStep {
 func mayBeCutOff(a *adviser) bool {
 	silent := 0
 	for _, v := range a.unhealthy {
-		responds := v.Member == a.Own || v.State != know.NoReport || probedNow(a.Pass, a.View.Health[v.Member])
+		responds := v.Member == a.Own || v.State != know.NoReport || advice.ProbedNow(a.Pass, a.View.Health[v.Member])
 		agent := a.View.Peers[v.Instance]
 		isLost := a.IsTerminated(v.Instance) || a.isColleague(agent) && !agent.Value.HasData
 		if !responds && !isLost {

@@ -33,7 +33,7 @@ func (a *adviser) silentAgent() (first model.InstanceID) {
 	step := a.withoutObstacles().step
 	for _, m := range a.List.Members { // the time of each silent agent must run
 		node, h := a.List.Instance(m), a.View.Health[m.ID]
-		silent := a.View.Peers[node].Err != "" && probedNow(a.Pass, h) && h.Value.Serves
+		silent := a.View.Peers[node].Err != "" && advice.ProbedNow(a.Pass, h) && h.Value.Serves
 		if !silent || !a.Lasts("no agent on "+string(node), time.Minute) {
 			continue
 		}

@@ -52,7 +52,7 @@ func trackMinority(p *know.Pass, c cause) {
 func quorumUnproven(a *adviser) bool {
 	since := a.State.Cluster.MinoritySince
 	return !since.IsZero() && !slices.ContainsFunc(advice.Voters(a.Pass), func(v know.MemberReport) bool {
-		at, serves := lastServed(a.Pass, v)
+		at, serves := advice.LastServed(a.Pass, v)
 		return serves && !at.Before(since)
 	})
 }
@@ -68,7 +68,7 @@ func awaitProof(a *adviser) model.NextStep {
 // cannotCheck reports whether this agent reaches no voter, although the other agents report no
 // fault. Then the cause is on this node, for example an expired certificate.
 func cannotCheck(a *adviser) bool {
-	reached := func(v know.MemberReport) bool { return probedNow(a.Pass, a.View.Health[v.Member]) }
+	reached := func(v know.MemberReport) bool { return advice.ProbedNow(a.Pass, a.View.Health[v.Member]) }
 	hasFault := func(v know.MemberReport) bool {
 		return !v.VetoesRestart() && v.State != know.Inconclusive && !a.State.Terminated[v.Instance]
 	}

@@ -29,7 +29,7 @@ func crashCause(a *adviser) cause {
 func crashesAndCauseBelow(a *adviser) cause {
 	c := a.withoutCrashes().cause
 	for _, v := range a.unstable {
-		if _, serves := lastServed(a.Pass, v.MemberReport); serves {
+		if _, serves := advice.LastServed(a.Pass, v.MemberReport); serves {
 			c.crashing++
 		}
 	}
