@@ -132,7 +132,7 @@ func policyPoints(t *testing.T) map[point]bool {
 		}
 		files = append(files, names...)
 	}
-	found := policyActions{kinds: map[string]string{}, whys: map[string][]string{}}
+	found := policyActions{kinds: map[string]string{}, whys: map[string][]string{}, constants: map[string]string{}}
 	for _, name := range files {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
@@ -159,6 +159,8 @@ func policyPoints(t *testing.T) map[point]bool {
 type policyActions struct {
 	kinds map[string]string
 	whys  map[string][]string
+	// constants has the texts of agent/model, whose files are read first.
+	constants map[string]string
 }
 
 // add adds the action in a node of the syntax tree, if the node contains one.
@@ -168,13 +170,17 @@ func (a policyActions) add(n ast.Node) bool {
 		if n.Name.Name == "Kind" && n.Recv != nil {
 			a.kinds[ident(n.Recv.List[0].Type)] = word(n.Body.List[0].(*ast.ReturnStmt).Results[0])
 		}
+	case *ast.ValueSpec:
+		if len(n.Values) == 1 && strings.HasPrefix(n.Names[0].Name, "Removed") {
+			a.constants[n.Names[0].Name] = word(n.Values[0])
+		}
 	case *ast.CompositeLit:
 		if of := ident(n.Type); of == "WriteRecord" {
 			a.whys[of] = append(a.whys[of], fieldText(n, "Why")...)
 		}
 	case *ast.CallExpr: // every removal is a call of Remove(member, instance, why)
 		if f, ok := n.Fun.(*ast.SelectorExpr); ok && f.Sel.Name == "Remove" && len(n.Args) == 3 {
-			a.whys["RemoveMember"] = append(a.whys["RemoveMember"], word(n.Args[2]))
+			a.whys["RemoveMember"] = append(a.whys["RemoveMember"], word(n.Args[2])+a.constants[ident(n.Args[2])])
 		}
 	}
 	return true
