@@ -316,3 +316,6 @@ func (u unit) Watch(ctx context.Context, report func(model.Unit, error)) error {
 	}
 	return ctx.Err()
 }
+
+// WithAttrs drops the attributes, because Handle needs only those of the record.
+func (p *parts) WithAttrs([]slog.Attr) slog.Handler { return p }
