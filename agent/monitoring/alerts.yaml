@@ -210,7 +210,8 @@ groups:
       summary: "Prometheus finds no agent, so it cannot monitor etcd"
       runbook: "quorumd explain QuorumdNoTargets"
   - alert: QuorumdStalled
-    expr: time() - quorumd_last_pass_timestamp_seconds > 60
+    # The age counts at the scrape. By the evaluation, a sample can be a minute older, or that of a dropped target.
+    expr: timestamp(quorumd_last_pass_timestamp_seconds) - quorumd_last_pass_timestamp_seconds > 60
     for: 1m
     labels: {severity: ticket}
     annotations:

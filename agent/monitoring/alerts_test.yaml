@@ -113,6 +113,13 @@ tests:
     alertname: LifecycleHookExpires
     exp_alerts: [{exp_labels: {severity: ticket, job: quorumd, instance: b}, exp_annotations: {summary: "a lifecycle hook of b expires in 45s", runbook: "quorumd explain LifecycleHookExpires"}}]
 
+- name: the last sample of a terminated instance grows old
+  interval: 1m
+  input_series:
+  - {series: 'quorumd_last_pass_timestamp_seconds{job="quorumd",instance="a"}', values: '0 58 118'}
+  alert_rule_test:
+  - {eval_time: 5m, alertname: QuorumdStalled}
+
 - name: all machines of one cluster are off
   interval: 15s
   input_series:
