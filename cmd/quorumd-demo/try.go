@@ -103,6 +103,11 @@ func (p *playground) scripts() (map[string]string, error) {
 			return nil, err
 		}
 	}
+	if _, err := os.Stat(killed); err != nil { // replace-node has run, so new machines can get these addresses
+		if err := p.freePorts(); err != nil {
+			return nil, err
+		}
+	}
 	names := strings.NewReplacer("REQUEST", shell.Quote(request), "KILLED", shell.Quote(killed), "AWS", shell.Quote(p.fleet.AWS()))
 	return map[string]string{
 		"quorumd":      scripts(p.fleet)[nodeScript],
@@ -157,6 +162,7 @@ func (p *playground) freePorts() (err error) {
 	for _, ln := range p.silent {
 		err = errors.Join(err, ln.Close())
 	}
+	p.silent = nil
 	return err
 }
 
