@@ -29,7 +29,7 @@ func (r *Recorder) watchData() {
 func (r *Recorder) watchReport(report model.RecoveryReport) {
 	e := events.Event{ID: events.NewID(events.Recovery, report.Lost.String()), Kind: events.Recovery, Beginning: events.Beginning{Time: report.Done, Node: report.Node}}
 	if own := r.record().Recovery; own != nil && own.Lost == report.Lost && !own.Open() {
-		e.Time, e.Node, e.Cause = own.Done, r.v.Self.Instance, causeOfRecovery(own)
+		e.Time, e.Node, e.Cause = own.Done.Truncate(time.Second), r.v.Self.Instance, causeOfRecovery(own) // the report has whole seconds
 	} else if !r.hasLasted(e.ID) || report.Done.Unix() <= 0 {
 		return
 	}
@@ -62,8 +62,8 @@ func (r *Recorder) Restored(cluster model.ClusterID, at time.Time, data string, 
 		}
 		r.add(ended(e, at, events.Done, "the new cluster is "+cluster.String()))
 		if servedOld := r.before.HasServed && r.before.Cluster != cluster; servedOld && stoppedAgent && !r.before.Stopped.IsZero() {
-			outage := newEvent(events.Outage, events.Beginning{Time: r.before.Stopped, Cause: events.Operator, Detail: "etcd was stopped for a restore"})
-			r.add(ended(outage, cmp.Or(r.service.since, r.v.Now), events.Done, ""))
+			outage := newEvent(events.Outage, events.Beginning{Time: r.before.Stopped, Cause: events.Operator})
+			r.add(ended(outage, cmp.Or(r.service.since, r.v.Now), events.Done, "etcd was stopped for a restore"))
 		}
 	})
 }

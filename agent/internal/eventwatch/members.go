@@ -64,7 +64,11 @@ func (r *Recorder) leave(since time.Time, target string) events.Event {
 // removal returns the event of an action that has not ended yet.
 func (r *Recorder) removal(act model.RemoveMember) events.Event {
 	byOthers := func(cause events.Cause) events.Event {
-		return memberEvent(events.Removal, act.Cluster, events.Beginning{Time: r.v.Now, Node: act.Instance, Member: act.Member, Cause: cause, Detail: act.Why})
+		b := events.Beginning{Time: r.v.Now, Node: act.Instance, Member: act.Member, Cause: cause, Detail: act.Why}
+		if h := r.v.Health[act.Member]; h.Ever() && !h.Known() {
+			b.Detail += "; its etcd last responded at " + h.At.UTC().Format(time.RFC3339)
+		}
+		return memberEvent(events.Removal, act.Cluster, b)
 	}
 	switch act.Why {
 	case model.RemovedLeaving:

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/events"
 	"github.com/quorumd/quorumd/agent/model"
@@ -22,7 +21,7 @@ func (r *Recorder) watchReboots() {
 			}
 		}
 		if p := r.v.Lock.Value.Pause; p.Active(r.v.Now) && p.Since.Unix() > 0 {
-			r.addOnce(newEvent(events.Pause, events.Beginning{Time: p.Since, Node: p.Instance, Cause: events.Operator, Detail: p.Why}))
+			r.watchPause(p)
 		}
 	}
 	if m := &r.state.Memory; m.Boot != r.v.Self.Boot && (r.v.Lock.Known() || r.hasLasted("boot")) {
@@ -107,24 +106,30 @@ func (r *Recorder) outcomeUnderLock(e events.Event) (events.Outcome, string) {
 	}
 	switch {
 	case !r.v.Lock.Known() || slotEvent(slot).ID == e.ID:
+	case r.isNodeGone(e.Node):
+		return events.UnknownOutcome, "the node is gone"
 	case e.Kind == events.Lock:
 		return events.Done, ""
 	case responds && boot != e.Boot:
 		return events.Done, runs(system)
 	case responds && slot.Reason != model.LockForOperator:
 		return events.Canceled, "the machine has not rebooted"
-	case r.isNodeGone(e.Node):
-		return events.UnknownOutcome, "the node is gone"
 	}
 	return events.Running, ""
 }
 
-func (r *Recorder) outcomeOfPause(e events.Event) (events.Outcome, string) {
-	var since time.Time
-	if p := r.v.Lock.Value.Pause; p.Active(r.v.Now) {
-		since = events.Moment(p.Since)
+func (r *Recorder) watchPause(p model.Pause) {
+	e := newEvent(events.Pause, events.Beginning{Time: p.Since, Node: p.Instance, Cause: events.Operator, Detail: p.Why})
+	if was, known := r.state.Events.Find(e); known && !was.IsRunning() && r.wasReplacedSince(was.Ended) {
+		e.ID, e.Time = events.NewID(events.Pause, e.ID, r.v.Members.Value.Cluster.String()), r.v.Now
+		e.Detail = "it has returned with a backup: " + p.Why
 	}
-	if !r.v.Lock.Known() || since.Equal(e.Time) {
+	r.addOnce(e)
+}
+
+func (r *Recorder) outcomeOfPause(e events.Event) (events.Outcome, string) {
+	p := r.v.Lock.Value.Pause
+	if lasts := p.Active(r.v.Now) && !events.Moment(p.Since).After(e.Time); lasts || !r.v.Lock.Known() {
 		return events.Running, ""
 	}
 	return events.Done, ""

@@ -44,6 +44,7 @@ func (n *node) decide(act model.Action) {
 	v := n.view
 	v.Members.At, v.Lock.At = v.Now, v.Now
 	v.Health = map[model.MemberID]model.Fact[model.Health]{v.Record.Member: model.Observed(model.Health{Serves: n.summary.State.Serves()}, v.Now)}
+	v.Health[0xb] = model.Fact[model.Health]{At: time.Unix(1e9, 0), Err: "timeout"}
 	v.Peers = map[model.InstanceID]model.Fact[model.Peer]{}
 	for _, m := range v.Members.Value.Members {
 		if m.Name != "i-a" {
@@ -117,7 +118,7 @@ var stories = []struct {
 	{"the response to a removal is lost", func(n *node) {
 		n.act(model.RemoveMember{Cluster: 7, Member: 0xb, Instance: "i-b", Why: model.RemovedTerminated}, errors.New("timeout"))
 		n.without(0xb)
-	}, []string{"removal on i-b (cause: instance-gone), done"}},
+	}, []string{"removal on i-b (cause: instance-gone), done after 1s: instance terminated; its etcd last responded at 2001-09-09T01:46:40Z"}},
 	{"a refused removal, and later one by hand", func(n *node) {
 		n.act(model.RemoveMember{Cluster: 7, Member: 0xb, Instance: "i-b", Why: model.RemovedTerminated}, errors.New("refused"))
 		n.wait(100)
@@ -201,6 +202,27 @@ var stories = []struct {
 		n.wait(5)
 		n.Learn(events.List{ended(newEvent(events.Outage, events.Beginning{Time: began, Cause: "NoLeader"}), n.view.Now, events.Done, "")})
 	}, []string{"outage (cause: NoLeader), done after 34s"}},
+	{"a machine ends under an operator's lock", func(n *node) {
+		n.holds("i-b", model.LockForOperator, "firmware")
+		n.without(0xb)
+		n.release()
+	}, []string{"lock on i-b (cause: operator), unknown", "removal on i-b"}},
+	{"a backup brings a pause back", func(n *node) {
+		pause := model.Pause{Instance: "i-a", Since: n.view.Now, Why: "sale", Revision: 1}
+		for _, n.view.Lock.Value.Pause = range []model.Pause{pause, {}} {
+			n.wait(5)
+		}
+		n.Restored(8, n.view.Now, "a file", false)
+		for _, n.view.Lock.Value.Pause = range []model.Pause{pause, {}} {
+			n.wait(9)
+		}
+	}, []string{"pause on i-a (cause: operator), done", "restore", "pause on i-a (cause: operator), done after 9s: it has returned"}},
+	{"a restore during an outage", func(n *node) {
+		n.others = model.Peer{}
+		n.down(10)
+		n.restart("1")
+		n.Restored(8, n.view.Now, "a file", true)
+	}, []string{"outage (cause: NoLeader), done after 1m10s: etcd was stopped for a restore", "restore"}},
 	{"a restore", func(n *node) {
 		n.restart("1")
 		n.Restored(8, n.view.Now, "a file", true)
