@@ -80,6 +80,13 @@ func TestGettingStarted(t *testing.T) {
 			result.Fatal(t, fmt.Errorf("%s: %w", commands, err))
 		}
 	}
+	// Later instances get the addresses of the killed ones.
+	ctx, cancel := context.WithTimeoutCause(t.Context(), 4*time.Minute, result.NotWithin(4*time.Minute))
+	defer cancel()
+	again := `PATH=$0:$PATH; kill-node; kill-node; replace-node; until quorumd health | grep "3 of 3 voters are healthy, but"; do sleep 1; done`
+	if out, err := exec.CommandContext(ctx, "sh", "-c", again, dir).CombinedOutput(); err != nil {
+		result.Fatal(t, fmt.Errorf("the last exercise has not ended with three voters: %w, %w\n%s", err, context.Cause(ctx), out))
+	}
 }
 
 // startTry runs the cluster until the test ends, and returns the directory of its programs.
