@@ -51,7 +51,11 @@ func deploymentTemplates(t *testing.T) (paths []string) {
 	t.Helper()
 	own, given := deployments(cloudconfig.CloudFormation)
 	for _, d := range []cloudconfig.Deployment{own, given} {
-		dir := writeDeployment(t, d, d.Config())
+		configuration := d.Config()
+		if d.Zone != "" {
+			configuration = cloudconfig.WithEncryption(configuration, config.BackupEncryption{KeyParameter: d.BackupKeyParameter()})
+		}
+		dir := writeDeployment(t, d, configuration)
 		paths = append(paths, filepath.Join(dir, "base.yaml"), filepath.Join(dir, "group.yaml"))
 	}
 	return append(paths, filepath.Join(writeDeployment(t, own, withoutRetention(own.Config())), "base.yaml"))
