@@ -171,12 +171,15 @@ func (f OpenFiles) NearLimit() bool { return f.Open >= (f.Limit-reservedFiles)/1
 type ProcessSigns struct {
 	// FrozenFor is how long a signal or the freezer of its control group has stopped the process.
 	FrozenFor time.Duration
+	// FrozenUnknown is set if etcd does not serve, and the agent finds no process of it in a unit that runs. Only
+	// the node's own signs have it.
+	FrozenUnknown bool
 	// Throttled is the share in which a CPU quota has stopped etcd.
 	Throttled Sign[float64]
 	// CPUWait and MemoryWait are the shares in which etcd has waited for a processor or for memory. They can be
 	// high on a busy and healthy machine, so they only explain another problem.
 	CPUWait, MemoryWait Sign[float64]
-	// MemoryLimit is the lower one of the unit's MemoryHigh= and MemoryMax= in bytes, or 0 if none is known.
+	// MemoryLimit is the lowest limit of the control groups that contain etcd in bytes, or 0 if none is known.
 	MemoryLimit int64
 }
 
