@@ -45,6 +45,8 @@ type View struct {
 	Breaks []Break
 	// BackupKeys is what this agent tells the others about the encryption of backups.
 	BackupKeys BackupKeys
+	// OutdatedFiles are the files that a rollback of the system has taken back in time. They are for advice only.
+	OutdatedFiles []string
 	// StoreUse is what this agent tells the others about its backup store.
 	StoreUse StoreUse
 
