@@ -33,6 +33,7 @@ type Vitals struct {
 	Network    NetworkSigns
 	Clients    ClientSigns
 	Growth     Sign[Growth]
+	Log        LogSigns
 }
 
 // VitalsReport is another agent's report about the vital signs of its member.
