@@ -136,6 +136,7 @@
 //	agent/awssdk                     configures the AWS SDK
 //	agent/durable                    writes small files that survive a power cut
 //	agent/smallfile                  reads files that must fit into memory
+//	agent/foreign                    reads the files of other programs, within limits of size and nesting
 //	agent/shell                      quotes the commands that quorumd suggests
 //	agent/nearest                    finds the word that a typo probably meant
 //	agent/sleep                      the pause of a loop that polls or retries

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/quorumd/quorumd/agent/foreign"
 )
 
 // These are the default locations of the ids of the kernel, systemd and the firmware.
@@ -48,7 +50,7 @@ func readID(what, file, fallback string) (string, error) {
 	if file == "" {
 		file = fallback
 	}
-	data, err := os.ReadFile(file)
+	data, err := foreign.Read(file)
 	if err != nil {
 		return "", fmt.Errorf("read %s: %w", what, err)
 	}
@@ -62,7 +64,7 @@ func readID(what, file, fallback string) (string, error) {
 
 // OSName returns the name of the operating system in an os-release file, or "" if it is unknown.
 func OSName(path string) string {
-	b, err := os.ReadFile(path)
+	b, err := foreign.Read(path)
 	if err != nil {
 		return ""
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/foreign"
 	"github.com/quorumd/quorumd/agent/shell"
 )
 
@@ -34,7 +35,7 @@ func NeedrestartRestarts(root fs.FS, unit string) bool {
 	}
 	files, _ := fs.Glob(root, "etc/needrestart/conf.d/*.conf") // the pattern is valid
 	return !slices.ContainsFunc(append(files, "etc/needrestart/needrestart.conf"), func(name string) bool {
-		text, _ := fs.ReadFile(root, name) // a file that cannot be read shows no exclusion
+		text, _ := foreign.ReadFS(root, name) // a file that cannot be read shows no exclusion
 		return excludes(string(text), unit)
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/BurntSushi/toml"
+	"github.com/quorumd/quorumd/agent/foreign"
 )
 
 // Zincati contains the settings that decide when Zincati reboots a machine with Fedora CoreOS.
@@ -50,8 +50,12 @@ func ReadZincati(root string) (Zincati, error) {
 		if err != nil || !info.Mode().IsRegular() {
 			continue // for example a link to /dev/null, which only hides another file
 		}
+		text, err := foreign.Read(path)
+		if err != nil {
+			return z, err
+		}
 		var f zincatiFile
-		if _, err := toml.DecodeFile(path, &f); err != nil {
+		if err := foreign.TOML(text, &f); err != nil {
 			return z, fmt.Errorf("read %s: %w", path, err)
 		}
 		if f == (zincatiFile{}) {

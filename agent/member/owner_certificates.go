@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent"
+	"github.com/quorumd/quorumd/agent/foreign"
 	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/internal/kubelet"
 	"github.com/quorumd/quorumd/agent/model"
@@ -71,7 +72,7 @@ func (o ownersCertificates) apiServerFiles() (files []string) {
 	if o.caFiles[0] == "" || o.manifests() == "" {
 		return nil
 	}
-	manifest, _ := smallfile.Read(filepath.Join(o.manifests(), "kube-apiserver.yaml"), smallfile.MaxText) // it is away during a restart
+	manifest, _ := foreign.Read(filepath.Join(o.manifests(), "kube-apiserver.yaml")) // it is away during a restart
 	if m := certFlag.FindSubmatch(manifest); m != nil {
 		files = append(files, string(m[1]))
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/quorumd/quorumd/agent/foreign"
 )
 
 // Etcd describes how a unit starts etcd. It is not safe for concurrent use.
@@ -209,8 +211,8 @@ func (r *reader) readConfig(path string) configFile {
 	if err != nil {
 		return configFile{err: err}
 	}
-	var document yaml.Node
-	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
+	document, err := foreign.YAMLTree([]byte(text))
+	if err != nil {
 		return configFile{err: fmt.Errorf("%s: %w", path, err)}
 	}
 	if len(document.Content) == 0 {

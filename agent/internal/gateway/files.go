@@ -3,10 +3,8 @@ package gateway
 import (
 	"crypto/tls"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/quorumd/quorumd/agent/certs"
-	"github.com/quorumd/quorumd/agent/smallfile"
+	"github.com/quorumd/quorumd/agent/foreign"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
@@ -31,7 +29,7 @@ func FilesOf(etcd *launch.Etcd) (own, server certs.Files) {
 // readSection returns nil after an error, because quorumd doctor reports a file that cannot be read.
 func readSection(path string) map[string]any {
 	var config map[string]any
-	if text, err := smallfile.Read(path, launch.MaxFileSize); err != nil || yaml.Unmarshal(text, &config) != nil {
+	if text, err := foreign.Read(path); err != nil || foreign.YAML(text, &config) != nil {
 		return nil
 	}
 	section, _ := config[Section].(map[string]any)

@@ -12,9 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
-	"github.com/quorumd/quorumd/agent/smallfile"
+	"github.com/quorumd/quorumd/agent/foreign"
 )
 
 // The paths of a node that kubeadm has set up.
@@ -110,12 +108,12 @@ func read(root string, flags map[string]string) (k Kubelet, err error) {
 
 // load reads a file in YAML or JSON. It keeps the fields and the signals that the file does not have.
 func (c *configuration) load(path string) error {
-	text, err := smallfile.Read(path, smallfile.MaxText)
+	text, err := foreign.Read(path)
 	if err != nil {
 		return err
 	}
-	if yaml.Unmarshal(text, c) != nil { // its error can have many lines
-		return fmt.Errorf("%s is no valid KubeletConfiguration", path)
+	if err := foreign.YAML(text, c); err != nil {
+		return fmt.Errorf("%s is no valid KubeletConfiguration: %.200v", path, err)
 	}
 	return nil
 }
