@@ -68,9 +68,11 @@ func (m *clientMetrics) addLabeled(series, value []byte) {
 	}
 }
 
-// refusals leaves out an expired token, because a client then only logs in again.
+// refusals leaves out an expired token, because a client then only logs in again. A code stands for several
+// errors: InvalidArgument also for a missing login, and OutOfRange also for a revision in the future.
 var refusals = map[string]model.RefusalKind{
 	call("InvalidArgument", "Put"): model.RefusedInvalid, call("InvalidArgument", "Txn"): model.RefusedInvalid,
+	call("InvalidArgument", "Range"): model.RefusedInvalid, call("InvalidArgument", "DeleteRange"): model.RefusedInvalid,
 	call("OutOfRange", "Range"): model.RefusedCompacted, call("OutOfRange", "Txn"): model.RefusedCompacted,
 	call("NotFound", "Put"): model.RefusedLease, call("NotFound", "Txn"): model.RefusedLease,
 	call("PermissionDenied", "Put"): model.RefusedDenied, call("PermissionDenied", "Txn"): model.RefusedDenied,

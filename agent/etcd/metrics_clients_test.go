@@ -1,9 +1,13 @@
 package etcd
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/internal/vitals"
@@ -72,5 +76,44 @@ func TestSampleCountsClients(t *testing.T) {
 	must(t, err)
 	if first, second := sample().Read, sample().Read; after.Read.Known || first.Value <= 0 || second.Known {
 		t.Errorf("the reads before and after one probe are %v, %v and %v, want only the second one", after.Read, first, second)
+	}
+}
+
+// TestSampleCountsMissingLogin also checks that the agent's own requests do not count.
+func TestSampleCountsMissingLogin(t *testing.T) {
+	t.Parallel()
+	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
+	m, ctx, password := cl.Member("i-a"), testContext(t), filepath.Join(t.TempDir(), "password")
+	must(t, os.WriteFile(password, []byte("secret"), 0o600))
+	app, err := clientv3.New(clientv3.Config{Endpoints: cl.ClientURLs()})
+	must(t, err)
+	defer app.Close()
+	_, err = app.UserAdd(ctx, "root", "secret")
+	must(t, err)
+	_, err = app.UserGrantRole(ctx, "root", "root")
+	must(t, err)
+	_, err = app.AuthEnable(ctx)
+	must(t, err)
+	client, err := New(Config{Cluster: "main", Self: model.Self{Instance: "i-a", ClientURL: m.ClientURL}, Username: "root", PasswordFile: password})
+	must(t, err)
+	defer client.Close()
+	client.SetEndpoints(cl.ClientURLs())
+	refused := func() float64 {
+		_, err := client.Probe(ctx, m.ClientURL)
+		must(t, err)
+		_, err = client.Lock(ctx)
+		must(t, err)
+		s, err := client.Sample(ctx, Ports{Client: m.ClientURL, Metrics: m.MetricsURL})
+		must(t, err)
+		return s.Etcd.Value.Refused[model.RefusedInvalid]
+	}
+	if first, second := refused(), refused(); first != second {
+		t.Fatalf("the agent's requests have raised the count from %v to %v", first, second)
+	}
+	for name, op := range map[string]clientv3.Op{"read": clientv3.OpGet("a"), "write": clientv3.OpPut("a", "1"), "deletion": clientv3.OpDelete("a")} {
+		before := refused()
+		if _, err := app.Do(ctx, op); !errors.Is(err, rpctypes.ErrUserEmpty) || refused() == before {
+			t.Errorf("a %s without a login has the error %v, want that etcd refuses it, and that it counts", name, err)
+		}
 	}
 }

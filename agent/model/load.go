@@ -51,7 +51,7 @@ type ClientSigns struct {
 // RefusalKind is a fault of a request for which etcd refuses it.
 type RefusalKind int
 
-// The kinds of refusals. etcd counts only gRPC's codes, so it does not tell a write that is too large from other invalid ones.
+// The kinds of refusals. etcd counts only gRPC's codes, so it does not tell a request without a login from one that is too large.
 const (
 	RefusedInvalid RefusalKind = iota
 	RefusedCompacted

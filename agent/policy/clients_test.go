@@ -114,7 +114,7 @@ func TestTroubleFromClients(t *testing.T) {
 			s.thirdHas(func(v *model.Vitals) {
 				v.Clients.Refusals = model.Refusals{Kind: model.RefusedCompacted, For: long, Revisions: 12}
 			})
-		}, `^etcd on i-3 keeps refusing reads of revisions that are already compacted \(for about 2m0s\); it has only the last 12$`, `run on i-3: quorumd top$`},
+		}, `^etcd on i-3 keeps refusing reads of revisions that are compacted, or do not exist yet \(for about 2m0s\); it has only the last 12$`, `run on i-3: quorumd top$`},
 		"a client that corrects itself": {func(s *scene) { s.thirdHas(func(v *model.Vitals) { v.Clients.Refusals.For = 50 * time.Second }) }, fine, nothing},
 		"a deleted prefix": {func(s *scene) {
 			s.thirdHas(func(v *model.Vitals) { v.Clients.Deletion = model.Deletion{Keys: 900, Of: 1000, Ago: long} })

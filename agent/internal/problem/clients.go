@@ -17,13 +17,13 @@ var (
 
 // etcd is well, but a client harms itself or the data.
 var (
-	RequestsRefused = warning("RequestsRefused", Lasting, refusing, refuses+"writes that are too large, or otherwise invalid"+forSome,
-		decide("Make the client's values and transactions smaller. To see who sends most, run on {node}", top)).
-		explained("For a minute, a member has kept refusing requests for the same fault of their client: they are too large or invalid, need a compacted revision, lack a permission, or use a lease that has ended.", "Read the errors of your applications. `quorumd top` on that node shows its clients (docs/runbook.md, etcd refuses a client).")
-	RefusedCompacted = RequestsRefused.or(refuses+"reads of revisions that are already compacted"+forSome+"[; it has only the last {count}]",
-		decide("Find who compacts, and let it keep more history, or correct the client that reads. To see the clients, run on {node}", top))
+	RequestsRefused = warning("RequestsRefused", Lasting, refusing, refuses+"requests that lack a login, are too large, or are otherwise invalid"+forSome,
+		decide("Read the client's own error. If authentication is on, check its login first. To see the clients, run on {node}", top)).
+		explained("For a minute, a member has kept refusing requests for the same fault of their client: they lack a login or a permission, are too large or otherwise invalid, or need a revision or a lease that etcd does not have.", "Read the errors of your applications, because etcd counts several errors as one. `quorumd top` on that node shows its clients (docs/runbook.md, etcd refuses a client).")
+	RefusedCompacted = RequestsRefused.or(refuses+"reads of revisions that are compacted, or do not exist yet"+forSome+"[; it has only the last {count}]",
+		decide("Correct the client that reads. If its error says 'compacted', you can also keep more history. To see the clients, run on {node}", top))
 	RefusedDenied = RequestsRefused.or(refuses+"requests that lack a permission or the right password"+forSome, correctClient)
-	RefusedLease  = RequestsRefused.or(refuses+"writes with a lease that has ended"+forSome, correctClient)
+	RefusedLease  = RequestsRefused.or(refuses+"writes with a lease that has ended, or never existed"+forSome, correctClient)
 	correctClient = decide("Correct the client. To see the clients, run on {node}", top)
 
 	KeysDeleted = warning("KeysDeleted", Lasting, deleted, "a client has deleted {count} of {count2} keys at once[, about {duration} ago]",
