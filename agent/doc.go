@@ -121,6 +121,7 @@
 //	cmd/quorumd                      the command line
 //	cmd/quorumd/internal/controlplane  quorumd kubeadm
 //	cmd/quorumd/internal/deployment  quorumd init
+//	cmd/quorumd/internal/etcdctl     quorumd etcdctl
 //	cmd/quorumd/internal/kubeadm     quorumd setup-kubeadm
 //	cmd/quorumd/internal/scrape      the jobs for Prometheus
 //	cmd/quorumd/internal/top         quorumd top

@@ -11,6 +11,7 @@
 //	test/restores               quorumd restore, with an operator who interrupts, repeats and answers late
 //	test/histories              quorumd backup history and its undo, after elections, recoveries and other events
 //	test/advicecoverage         test/e2e runs each command that quorumd status can advise
+//	test/etcdctl                runs each printed command of etcdctl, with TLS, authentication and a proxy
 //	test/gateway                what etcd's HTTP gateway serves without a login, with real agents
 //	test/leave                  one leave with real agents, for make test
 //	test/releases               what a release has offered or stored keeps working

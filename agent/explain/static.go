@@ -98,7 +98,7 @@ var staticTexts = map[string]struct{ meaning, do string }{
 	"Joining": {meaning: "This node joins the cluster. The agent adds the node's member as a learner, and saves the member's id. `quorumd status --verbose` shows the current step."},
 	"Worker":  {meaning: "This node runs no etcd. It only uses the lock."},
 	"MemberUnhealthy": {"This node's member or another voter does not serve clients. The agents never remove the voter of another node on their own, because its machine can return.",
-		"Run `quorumd status`, which names the voter. Read etcd's journal on its node, and check the disk, the network and etcd's alarms. If the member was added by hand and has no machine, run `etcdctl member remove ID`. " + replaceMachine},
+		"Run `quorumd status`, which names the voter. Read etcd's journal on its node, and check the disk, the network and etcd's alarms. If the member was added by hand and has no machine, run `quorumd etcdctl member remove ID`. " + replaceMachine},
 	"VotersUnhealthy": {do: "Repair the members that do not serve. `quorumd status` lists them. The agents then continue by themselves. " + replaceMachine},
 	"QuorumLost": {"There is no leader, and a majority of the members has no data. A restart of etcd cannot help, and the agents start no recovery.",
 		"If the data of a node still exists, for example on a disk that is not mounted, bring it back. Otherwise " + restoreSnapshot + startEmpty},

@@ -118,9 +118,9 @@ func (c Command) Value() say.Text { return say.Command(c.line) }
 // Explain returns the command that describes a reason or a warning.
 func Explain[S ~string](name S) Command { return CmdExplain.With(string(name)) }
 
-// WithoutVariables returns an advised line without what [EtcdAccess.Connect] and [Command.ThroughPod] put before etcdctl.
+// WithoutVariables returns an advised line without what [Command.At] and [EtcdAccess.Connect] put before etcdctl.
 func WithoutVariables(line string) string {
-	if i := strings.LastIndex(line, " etcdctl "); i >= 0 && strings.HasPrefix(line, "ETCDCTL_") {
+	if i := strings.LastIndex(line, " etcdctl "); i >= 0 && (strings.HasPrefix(line, "ETCDCTL_") || line[:i] == "quorumd") {
 		return line[i+1:]
 	}
 	return line

@@ -59,7 +59,7 @@ func ResumeLaunch(group string) string {
 }
 
 func RemoveMemberCommand(id MemberID) string {
-	return CmdRemoveMember.With(id.String()).String()
+	return CmdRemoveMember.With(id.String()).At("").String()
 }
 
 // CancelDowngradeCommand ends an enabled downgrade of etcd.

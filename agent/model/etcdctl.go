@@ -6,6 +6,17 @@ import (
 	"github.com/quorumd/quorumd/agent/shell"
 )
 
+// Etcdctl returns a command of etcdctl that works for root on this node, see [Command.At].
+func Etcdctl(endpoint string, args ...string) Command {
+	return Command{shell.Command("etcdctl", args...)}.At(endpoint)
+}
+
+// At returns a command of etcdctl as quorumd prints it. quorumd then finds the program, and gives it the agent's
+// credentials. Without an endpoint, it also chooses the member.
+func (c Command) At(endpoint string) Command {
+	return EtcdAccess{}.Connect(endpoint, Command{"quorumd " + c.line})
+}
+
 // EtcdAccess has the files and the user with which this node's agent connects to etcd. A field is
 // empty if the configuration does not set it.
 type EtcdAccess struct {
@@ -13,7 +24,7 @@ type EtcdAccess struct {
 	Username, PasswordFile    string
 }
 
-// Connect returns a command of etcdctl that works for root on this node, whatever the operator's shell has set.
+// Connect puts the variables for an endpoint and for these credentials before a command. Advice uses [Command.At].
 func (a EtcdAccess) Connect(endpoint string, c Command) Command {
 	return Command{strings.TrimSpace(a.variables(endpoint) + " " + c.line)}
 }

@@ -15,7 +15,7 @@ func enableDowngrade(v *model.View, members ...model.MemberID) {
 
 func warnsOfDowngrade(d model.Decision) bool {
 	return slices.ContainsFunc(d.Warnings, func(w model.Warning) bool {
-		return w.Name == model.WarnDowngradeEnabled && strings.HasSuffix(w.Detail, ": ETCDCTL_ENDPOINTS=https://1:2379 etcdctl downgrade cancel")
+		return w.Name == model.WarnDowngradeEnabled && strings.HasSuffix(w.Detail, ": ETCDCTL_ENDPOINTS=https://1:2379 quorumd etcdctl downgrade cancel")
 	})
 }
 

@@ -44,9 +44,9 @@ func TestFullTurnWithOlderAgent(t *testing.T) {
 // older agent may never take.
 func TestFullSummaryWithOlderAgent(t *testing.T) {
 	for want, n := range map[string]*fullNode{
-		"(ETCDCTL_ENDPOINTS=https://1:2379 etcdctl compaction 50), unless that has just happened. Then upgrade quorumd on i-3": withOlderAgent("i-3", 60, 60, 100),
+		"(ETCDCTL_ENDPOINTS=https://1:2379 quorumd etcdctl compaction 50), unless that has just happened. Then upgrade quorumd on i-3": withOlderAgent("i-3", 60, 60, 100),
 		"upgrade quorumd on i-1": withOlderAgent("i-1", 60, 100, 100),
-		"yourself: ETCDCTL_ENDPOINTS=https://1:2379 etcdctl alarm disarm": withOlderAgent("i-3", 60, 60, 60),
+		"yourself: ETCDCTL_ENDPOINTS=https://1:2379 quorumd etcdctl alarm disarm": withOlderAgent("i-3", 60, 60, 60),
 	} {
 		s := n.decide().Summary
 		if got := s.Cause + "; " + s.Do + ": " + s.Command; !strings.Contains(got, want) {

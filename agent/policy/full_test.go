@@ -174,13 +174,13 @@ func TestFullSummary(t *testing.T) {
 		publishSpace(&n.v, model.SpaceReport{Defragmented: compacted, StillFull: true}, "i-2", "i-3")
 	}
 	for want, prepare := range map[string]func(*fullNode){
-		"Wait until the agents have defragmented":                                 func(n *fullNode) { changeHealth(&n.v, func(h *model.Health) { h.DBInUse /= 2 }) },
-		"older revisions: ETCDCTL_ENDPOINTS=https://1:2379 etcdctl compaction 50": func(n *fullNode) { defragmented(n, 1) },
-		"live data fills the quota: after a compaction and a defragmentation, ":   func(n *fullNode) { defragmented(n, 50) },
-		"of i-1 has 101.7 MB of 104.9 MB; Delete keys":                            func(n *fullNode) { defragmented(n, 50) },
-		"i-3 cannot be defragmented: no room":                                     func(n *fullNode) { publishSpace(&n.v, model.SpaceReport{Err: "no room"}, "i-3") },
-		"on i-3, the agent does not respond":                                      func(n *fullNode) { delete(n.v.Peers, "i-3") },
-		"no database is full any more":                                            func(n *fullNode) { fillDatabases(&n.v, 60, 60, 60) },
+		"Wait until the agents have defragmented":                                         func(n *fullNode) { changeHealth(&n.v, func(h *model.Health) { h.DBInUse /= 2 }) },
+		"older revisions: ETCDCTL_ENDPOINTS=https://1:2379 quorumd etcdctl compaction 50": func(n *fullNode) { defragmented(n, 1) },
+		"live data fills the quota: after a compaction and a defragmentation, ":           func(n *fullNode) { defragmented(n, 50) },
+		"of i-1 has 101.7 MB of 104.9 MB; Delete keys":                                    func(n *fullNode) { defragmented(n, 50) },
+		"i-3 cannot be defragmented: no room":                                             func(n *fullNode) { publishSpace(&n.v, model.SpaceReport{Err: "no room"}, "i-3") },
+		"on i-3, the agent does not respond":                                              func(n *fullNode) { delete(n.v.Peers, "i-3") },
+		"no database is full any more":                                                    func(n *fullNode) { fillDatabases(&n.v, 60, 60, 60) },
 		"the agents end the alarm: quorumd defrag --all": func(n *fullNode) {
 			n.cfg.Defrag.FreePercent = 0
 			changeHealth(&n.v, func(h *model.Health) { h.Compacted = 50 })

@@ -43,7 +43,7 @@ func TestCutWarning(t *testing.T) {
 }
 
 func TestPeerURLWarning(t *testing.T) {
-	const command = "ETCDCTL_ENDPOINTS=https://1:2379 etcdctl member update 1 "
+	const command = "ETCDCTL_ENDPOINTS=https://1:2379 quorumd etcdctl member update 1 "
 	for name, tt := range map[string]struct{ listed, correct, want string }{
 		"a new address":            {"https://1:2380", "https://11:2380", command + "--peer-urls=https://11:2380"},
 		"an IPv6 address":          {"https://1:2380", "https://[fd00::b]:2380", command + "'--peer-urls=https://[fd00::b]:2380'"},

@@ -61,7 +61,7 @@ var lackedRepairs = map[string]struct {
 }{
 	"remove a learner that never starts": {"RemoveMember", "the learner 4 at https://4:2380 does not become a voter", "ETCDCTL_ENDPOINTS=.* etcdctl member remove 4$", "",
 		func(s *scene) { s.addLearner("") }},
-	"remove it on a node of kubeadm, which has no etcdctl": {"", "the learner 4", `: ETCDCTL_ENDPOINTS=\S+ quorumd kubeadm etcdctl member remove 4$`, "", func(s *scene) {
+	"remove it on a node of kubeadm, which has no etcdctl": {"", "the learner 4", `: ETCDCTL_ENDPOINTS=\S+ quorumd etcdctl member remove 4$`, "", func(s *scene) {
 		s.addLearner("")
 		s.cfg.Access, s.view.Manifest = model.EtcdAccess{CAFile: "ca.crt"}, model.Observed(model.Manifest{Path: "etcd.yaml"}, s.view.Now)
 	}},

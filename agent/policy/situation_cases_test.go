@@ -70,7 +70,7 @@ var situationCases = map[string]struct {
 	"CertificateNotYetValid": {`^at-risk.*the certificate of i-3 is not valid yet, so the clock`, `correct the wrong clock`, func(s *scene) {
 		s.rejectsThird("is not valid before 2026-11-22 15:00 UTC", true)
 	}},
-	"UserMissing": {`authentication is on, but the agent's user does not exist`, `'etcdctl user add quorumd --no-password' and 'etcdctl user grant-role quorumd root'`, func(s *scene) {
+	"UserMissing": {`authentication is on, but the agent's user does not exist`, `'quorumd etcdctl --user root user add quorumd --no-password' and 'quorumd etcdctl --user root user grant-role quorumd root'`, func(s *scene) {
 		s.stuck(know.Inconclusive, know.Inconclusive, know.Inconclusive)
 		s.view.Members.Err = "list members: etcdserver: permission denied"
 		s.lasts(time.Minute)

@@ -113,7 +113,7 @@ func TestSummary(t *testing.T) {
 		{"the database is full", changed(func(v *model.View) {
 			fillDatabases(v, 100, 100, 100)
 		}), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Healthy: 3, Reason: model.Reason(model.WarnNoSpaceAlarm),
-			Cause: "the database of i-2 is full", NextStep: model.Decide("Compact etcd's history (ETCDCTL_ENDPOINTS=https://1:2379 etcdctl compaction 50), unless that has just happened. Then defragment the members", model.CmdDefragAll.With())}},
+			Cause: "the database of i-2 is full", NextStep: model.Decide("Compact etcd's history (ETCDCTL_ENDPOINTS=https://1:2379 quorumd etcdctl compaction 50), unless that has just happened. Then defragment the members", model.CmdDefragAll.With())}},
 		{"two machines are terminated", stuckView(know.Leaderless, know.NoReport, know.NoReport), model.State{KnowState: model.KnowState{Terminated: map[model.InstanceID]bool{"i-2": true, "i-3": true}}},
 			model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.QuorumLost, Cause: "2 of 3 voters are terminated or have no data; not terminated: i-4",
 				NextStep: model.Wait(waitForRecovery, t0.Add(3*time.Minute))}},

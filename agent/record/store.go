@@ -45,7 +45,7 @@ func (s Store) Load() (model.Record, error) {
 		}
 		return model.Record{}, fmt.Errorf("read record %s: %w. The agent does not continue without its saved state, because that could break the cluster. "+
 			"With etcd.unit: none, move only this file away. Otherwise, if the other members have a quorum, and this node's member is no longer in "+
-			"the cluster (etcdctl member list), move this file and etcd's data directory away. Then the node joins again", path, err)
+			"the cluster (quorumd etcdctl member list), move this file and etcd's data directory away. Then the node joins again", path, err)
 	}
 	r.Data = s.loadHistory(r.Instance)
 	return r, nil

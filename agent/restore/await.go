@@ -40,6 +40,9 @@ func (r *Restore) Await(ctx context.Context, report func(string)) error {
 	}
 }
 
+// ClientURL returns the client URL of this node's member, or "" if it is unknown.
+func (r *Restore) ClientURL() string { return r.self.ClientURL }
+
 // checkStarted returns an error if etcd does not serve the restored data. final is false if the
 // result can still change.
 func (r *Restore) checkStarted(ctx context.Context, client *etcd.Client) (final bool, err error) {

@@ -29,7 +29,7 @@ func PlanRejoin(ctx context.Context, cfg config.Config, open OpenPlatform) (*Res
 
 func (r *Restore) checkRejoin(ctx context.Context) ([]string, error) {
 	if !r.Managed {
-		return nil, errors.New("--join needs quorumd's agent, which has never run here: run 'systemctl enable --now quorumd', or add the member with 'etcdctl member add'")
+		return nil, errors.New("--join needs quorumd's agent, which has never run here: run 'systemctl enable --now quorumd', or add the member with 'quorumd etcdctl member add NAME --peer-urls=URL --learner'")
 	}
 	if err := cmp.Or(r.checkMounted(), r.checkOwnCertificates(time.Now()), r.checkCanJoin(ctx)); err != nil {
 		return nil, err

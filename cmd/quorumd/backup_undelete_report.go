@@ -150,7 +150,7 @@ func (r *undeleteReport) finish(done restore.Undeleted, failure error) error {
 	case r.Revert != "":
 		r.ui.say("To undo this command, run:\n  %s", r.Revert)
 	case done.Changed() > 0:
-		r.ui.say("Without backup.log.every, quorumd cannot undo this command. To remove a key again, use etcdctl del.")
+		r.ui.say("Without backup.log.every, quorumd cannot undo this command. To remove a key again, run: quorumd etcdctl del KEY")
 	}
 	return errors.Join(r.failure(done, failure), printed)
 }

@@ -212,7 +212,7 @@ func TestUndeleteWithoutPermission(t *testing.T) {
 	l.undelete(ctx, nil, "--yes --match /a/*", exitFailed, "no key was written", "may read the keys below /quorumd/")
 	l.env = append(l.env, "QUORUMD_ETCD_USERNAME=agent", "QUORUMD_ETCD_PASSWORD_FILE="+l.file("password", "secret"))
 	l.undelete(ctx, nil, "--yes --match /*/1", exitFailed, `no key was written: etcd's user "agent" may not read the key /b/1`)
-	l.undelete(ctx, nil, "--yes --match /a/*", exitFailed, `"agent" may not write the key /a/2`, "has written 1 of 2 keys", "etcdctl user grant-role agent root")
+	l.undelete(ctx, nil, "--yes --match /a/*", exitFailed, `"agent" may not write the key /a/2`, "has written 1 of 2 keys", "quorumd etcdctl --user root user grant-role agent root")
 }
 
 // TestUndeleteInterrupted ends the command after its first key. During the second run, the leader is killed.

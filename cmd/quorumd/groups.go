@@ -14,7 +14,7 @@ func (a *app) addCommands(root *cobra.Command) {
 	const look, setUp = "Look at the cluster", "Set up"
 	group(look, a.statusCommand(), a.healthCommand(), a.eventsCommand(), a.topCommand(), a.doctorCommand(), a.explainCommand(), a.docsCommand(), a.verifyCommand(), a.configCommand(), a.versionCommand())
 	group("Maintain it", a.backupCommand(), a.defragCommand(), a.rebootCommand(), a.lockCommand(), a.pauseCommand(), a.resumeCommand(),
-		a.refusedWithOwner(a.restartCommand()), a.cancelCommand(), a.refusedWithOwner(a.removeCommand()), a.certificateCommand(), a.caCommand())
+		a.refusedWithOwner(a.restartCommand()), a.cancelCommand(), a.refusedWithOwner(a.removeCommand()), a.certificateCommand(), a.caCommand(), a.etcdctlCommand())
 	repair := func(cmd *cobra.Command) *cobra.Command {
 		cmd.Long += "\n\n" + whichRepair
 		return a.refusedWithOwner(cmd)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore"
 )
 
@@ -53,7 +54,7 @@ above those of all earlier clusters, so that clients notice the change.
 
 The command also works without quorumd's agent, for example outside AWS. It then reads the
 member's name, URLs and directories from etcd's unit. After the restore, add the other
-members yourself with 'etcdctl member add'.`,
+members yourself with the commands that it prints.`,
 		Example: `  quorumd restore snapshot.db
   quorumd restore snapshots/cdf818194e3a8c32/00000000000000081239-k3j5l2ab
   quorumd restore s3://my-bucket/old/snapshot.db.gz --yes --output json
@@ -170,7 +171,8 @@ func (a *app) restore(ctx context.Context, o restore.Options, command string, ye
 	state := "is healthy"
 	if r.Unchecked != nil {
 		state = "has started"
-		a.ui.say("warning: this command cannot check etcd's health: %s. To check it, run: etcdctl endpoint health", clean(r.Unchecked.Error()))
+		a.ui.say("warning: this command cannot check etcd's health: %s. Name etcd's certificates and user in quorumd.yaml (docs/tls.md), and run: %s",
+			clean(r.Unchecked.Error()), model.Etcdctl(r.ClientURL(), "endpoint", "health"))
 	}
 	if asJSON {
 		err = a.ui.json(restoreResult{cluster.String(), member.String(), r.Contents.Revision, r.Unchecked == nil})
@@ -183,10 +185,10 @@ func (a *app) restore(ctx context.Context, o restore.Options, command string, ye
 		a.ui.say("On each other node with old data, run: quorumd restore --join")
 	} else {
 		a.ui.say("Now add one member after the other:")
-		a.ui.say("  1. Run: etcdctl member add NAME --peer-urls=URL --learner")
+		a.ui.say("  1. Run: %s", model.Etcdctl(r.ClientURL(), "member", "add", "NAME", "--peer-urls=URL", "--learner"))
 		a.ui.say("  2. On its machine, move the old data away, use the settings that step 1 prints, and enable and start etcd.")
-		a.ui.say("     If that etcd logs \"too many requests\" and does not serve, run here: etcdctl alarm list")
-		a.ui.say("  3. Run: etcdctl member promote ID")
+		a.ui.say("     If that etcd logs \"too many requests\" and does not serve, run here: %s", model.Etcdctl(r.ClientURL(), "alarm", "list"))
+		a.ui.say("  3. Run: %s", model.Etcdctl(r.ClientURL(), "member", "promote", "ID"))
 	}
 	return err
 }

@@ -129,7 +129,7 @@ func (a *app) proveUninstall(ctx context.Context, cfg config.Config) error {
 	if !cfg.Worker() {
 		m, err := assemble.CheckMember(ctx, cfg)
 		if err != nil {
-			return fmt.Errorf("quorumd is removed, but etcd does not serve on this node: %w; check it with: etcdctl endpoint health", err)
+			return fmt.Errorf("quorumd is removed, but etcd does not serve on this node: %w; read etcd's log", err)
 		}
 		text += fmt.Sprintf("etcd serves: a read through member %s at %s has succeeded.\n%s\n", m.ID, m.URL, describeEnd(m.CertificatesEnd))
 	}

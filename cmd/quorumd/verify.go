@@ -13,7 +13,6 @@ import (
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/shell"
 )
 
 func (a *app) verifyCommand() *cobra.Command {
@@ -50,7 +49,7 @@ Exit codes:
 		if output.value == "json" {
 			err = a.ui.json(r)
 		} else {
-			err = a.ui.verifyResult(r, s.Cluster, a.etcdctl())
+			err = a.ui.verifyResult(r, s.Cluster)
 		}
 		return errors.Join(err, r.exit())
 	}
@@ -169,7 +168,7 @@ var dataWords = map[model.DataState]string{
 	model.DataUnknown:  "not confirmed by a majority",
 }
 
-func (u *ui) verifyResult(r verifyResult, c peer.Cluster, etcdctl string) error {
+func (u *ui) verifyResult(r verifyResult, c peer.Cluster) error {
 	if r.differs() {
 		u.removedVoters(r)
 		u.headline(c) // the table below names each voter
@@ -182,7 +181,7 @@ func (u *ui) verifyResult(r verifyResult, c peer.Cluster, etcdctl string) error 
 	for _, v := range r.Voters {
 		rows = append(rows, []string{v.Instance, v.Member.String(), dataWords[v.Data]})
 		if v.Data == model.DataDisputed && !v.Removed && !agentSaves(r.Copies, v.Member) {
-			saves = append(saves, etcdctl+" "+shell.Command("--endpoints", v.ClientURL, "snapshot", "save", "copy-"+v.Member.String()+".db"))
+			saves = append(saves, model.Etcdctl(v.ClientURL, "snapshot", "save", "copy-"+v.Member.String()+".db").String())
 		}
 	}
 	if err := table(u.out, []string{"NODE", "MEMBER", "DATA"}, rows); err != nil {

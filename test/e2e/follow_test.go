@@ -80,7 +80,7 @@ func reportsProblem(kind model.CommandKind, err error) bool {
 // between its text and its JSON, so awaitAdvice reads both again until they agree.
 func (o operator) awaitAdvice(reader *systemdlab.Host, kind model.CommandKind, pattern string) (command, node string) {
 	o.t.Helper()
-	printed := regexp.MustCompile(`\ndo: (.*): ((?:ETCDCTL_\w+=\S+ )*(?:quorumd kubeadm )?` + regexp.QuoteMeta(kind.String()) + `(?: .*)?)$`)
+	printed := regexp.MustCompile(`\ndo: (.*): ((?:ETCDCTL_\w+=\S+ )*(?:quorumd )?` + regexp.QuoteMeta(kind.String()) + `(?: .*)?)$`)
 	o.awaitHeadline(reader, pattern, func(head string) error {
 		m := printed.FindStringSubmatch(head)
 		if m == nil {

@@ -27,8 +27,8 @@ func (f *Fleet) runManual(ctx context.Context) {
 	if f.cfg.System != distros.FedoraCoreOS {
 		return
 	}
-	for _, command := range f.documented(`sudo podman exec etcd-member etcdctl`) {
-		command = strings.ReplaceAll(command, "10.0.0.1", node.Addr().String())
+	for _, command := range f.documented(`sudo quorumd etcdctl`) {
+		command = strings.ReplaceAll(command, "quorumd", f.cfg.System.Quorumd)
 		if out := f.exec(ctx, node, "sh", "-c", "exec 2>&1; "+command); !strings.Contains(out, "is healthy") {
 			f.t.Errorf("%s does not show a healthy member:\n%s", command, out)
 		}

@@ -128,7 +128,7 @@ func (s staticStep) damagedLog() {
 
 func (s staticStep) missingUser() {
 	s.a.run("etcdctl user add root:secret; etcdctl auth enable")
-	s.allSay(`authentication is on.*\ndo: .*'etcdctl user add quorumd' and 'etcdctl user grant-role quorumd root'`)
+	s.allSay(`authentication is on.*\ndo: .*'quorumd etcdctl --user root user add quorumd' and 'quorumd etcdctl --user root user grant-role quorumd root'`)
 	s.a.run("etcdctl --user root:secret auth disable")
 }
 

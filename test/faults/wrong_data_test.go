@@ -265,12 +265,12 @@ func noMajority(w *world) error {
 	must(wrong[0].Machine().StopUnit(w.ctx, processhosts.AgentUnit)) // so an operator must save this copy
 	w.exits(5, keep, "verify")
 	must(w.awaitAdvice(keep, `Save the data of `+wrong[0].ID+` by hand`))
-	saves := regexp.MustCompile(`(?m)^  (etcdctl .*)$`).FindAllStringSubmatch(w.exits(5, keep, "verify"), -1)
+	saves := regexp.MustCompile(`(?m)^  (.*quorumd etcdctl .*)$`).FindAllStringSubmatch(w.exits(5, keep, "verify"), -1)
 	dir := filepath.Join(w.Dir(), "copies")
 	must(os.Mkdir(dir, 0o700))
 	for _, save := range saves {
-		cmd := exec.CommandContext(w.ctx, "sh", "-c", save[1])
-		cmd.Dir, cmd.Env = dir, []string{"PATH=" + filepath.Dir(w.Binaries().Etcd)}
+		cmd := exec.CommandContext(w.ctx, "sh", "-c", strings.Replace(save[1], " quorumd ", ` "$0" `, 1), w.Binaries().Quorumd)
+		cmd.Dir, cmd.Env = dir, keep.AgentEnv()
 		get(cmd.CombinedOutput())
 	}
 	if copies := get(os.ReadDir(dir)); len(copies) != 1 {

@@ -49,7 +49,7 @@ type Contents struct {
 var ErrDamaged = errors.New("the snapshot is incomplete or damaged: use another snapshot")
 
 // ErrInUse means that a file is the database of a running etcd.
-var ErrInUse = errors.New("a running etcd uses this database: stop etcd first, or make a snapshot with 'etcdctl snapshot save'")
+var ErrInUse = errors.New("a running etcd uses this database: stop etcd first, or make a snapshot with 'quorumd etcdctl snapshot save FILE'")
 
 // Describe reads the contents of a snapshot. It first checks the checksum at the end of the file,
 // except if noChecksum is true.

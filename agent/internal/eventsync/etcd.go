@@ -46,7 +46,7 @@ func (k *Keeper) readEtcd(ctx context.Context, want model.ClusterID) (inKeys, er
 			found.later[id] = true
 			skipped = append(skipped, fmt.Sprintf("the key %.200q is skipped, because %v", stored.Prefix+id, err))
 		case err != nil || e.ID != id:
-			skipped = append(skipped, fmt.Sprintf("the key %.200q is skipped, because it is damaged; to end this message, delete it with etcdctl del", stored.Prefix+id))
+			skipped = append(skipped, fmt.Sprintf("the key %.200q is skipped, because it is damaged; to end this message, run: quorumd etcdctl del KEY", stored.Prefix+id))
 		default:
 			found.events = append(found.events, e)
 		}

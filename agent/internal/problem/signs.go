@@ -119,10 +119,10 @@ var (
 
 	// Each agent sees the same error, so these name no node.
 	UserMissing = warning("UserMissing", Lasting, noUser, "etcd's authentication is on, but the agent's user does not exist, or lacks the role root",
-		decide("As etcd's user root, run 'etcdctl user add quorumd --no-password' and 'etcdctl user grant-role quorumd root'. For a user with another name, see", explain+"UserMissing")).
-		explained("etcd's authentication is on, and etcd refuses the agent's requests. Clients still work, but the agent cannot check the members, change them, or make backups.", "As etcd's user root, run `etcdctl user add quorumd` and `etcdctl user grant-role quorumd root`. With TLS, the user is the common name of the agent's certificate, and needs no password. Otherwise set `etcd.username` and `etcd.password_file` in quorumd.yaml, and restart the agents (docs/runbook.md, etcd refuses the agent).")
+		decide("With the password of etcd's root, run 'quorumd etcdctl --user root user add quorumd --no-password' and 'quorumd etcdctl --user root user grant-role quorumd root'. For a user with another name, see", explain+"UserMissing")).
+		explained("etcd's authentication is on, and etcd refuses the agent's requests. Clients still work, but the agent cannot check the members, change them, or make backups.", "With the password of etcd's root, run `quorumd etcdctl --user root user add quorumd` and `quorumd etcdctl --user root user grant-role quorumd root`. With TLS, the user is the common name of the agent's certificate, and needs no password. Otherwise set `etcd.username` and `etcd.password_file` in quorumd.yaml, and restart the agents (docs/runbook.md, etcd refuses the agent).")
 	NoUserSet = UserMissing.or("etcd's authentication is on, but the agent has no user",
-		decide("As etcd's user root, run 'etcdctl user add quorumd' and 'etcdctl user grant-role quorumd root'. Then give the agents that password, with the steps in", explain+"UserMissing"))
+		decide("With the password of etcd's root, run 'quorumd etcdctl --user root user add quorumd' and 'quorumd etcdctl --user root user grant-role quorumd root'. Then give the agents that password, with the steps in", explain+"UserMissing"))
 )
 
 // The network is faulty, or etcd suffers for an unknown reason.

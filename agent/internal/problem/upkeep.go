@@ -79,7 +79,7 @@ var (
 
 	V2Keys = warning("V2Keys", 0, firstSteps, "etcd has keys of the v2 API: no backup contains them, a recovery loses them, and etcd 3.6 does not start with them",
 		decide("Move their clients to the v3 API, then delete the keys", "")).
-		explained("etcd 3.5 serves keys or users with its v2 API. No snapshot contains them, so a restore or a recovery loses them. etcd 3.6 does not start with them.", "List the keys with `ETCDCTL_API=2 etcdctl ls --recursive`. Move their clients to the v3 API, for example Patroni with its section `etcd3`. Then delete the keys and their directories. The warning ends within a minute.")
+		explained("etcd 3.5 serves keys or users with its v2 API. No snapshot contains them, so a restore or a recovery loses them. etcd 3.6 does not start with them.", "List the keys with `ETCDCTL_API=2 quorumd etcdctl ls --recursive`. Move their clients to the v3 API, for example Patroni with its section `etcd3`. Then delete the keys and their directories. The warning ends within a minute.")
 )
 
 const (

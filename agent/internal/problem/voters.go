@@ -52,7 +52,7 @@ var (
 			withOwner(decide("Check that {node} runs. If it is lost, let etcd's owner replace its member, with the steps in", explain+"MemberUnhealthy"))
 	FindMachine       = decide("Check that the machine of {node} runs. If it has none, remove the member, with the steps in", explain+"MemberUnhealthy")
 	VoterNeverStarted = VoterSilent.or("{node} has never started[ at the peer URL {name}, with which it was added]",
-		decide("Start its etcd at that URL. If the URL is wrong, or the member has no machine, run 'etcdctl member remove {id}'. For details, run", explain+"MemberUnhealthy"))
+		decide("Start its etcd at that URL. If the URL is wrong, or the member has no machine, remove it ({command}). For details, run", explain+"MemberUnhealthy"))
 	VoterWithoutTLS = VoterSilent.or("{node} has an agent with which no TLS connection is possible",
 		decide("Check the certificates and the clocks of {this node} and of {node}. Run on both", doctor))
 	OnlyAgentRuns = VoterSilent.or("{node} runs, but its etcd does not respond",
@@ -115,7 +115,7 @@ var (
 	TooFewLaunched = VoterCountMismatch.or("{count} voters, desired capacity {count2}, because "+suspended, ReplacementSuspended.Step)
 
 	DowngradeEnabled = warning("DowngradeEnabled", Fails, memberDown, "a downgrade of etcd is enabled, so no node can join",
-		decide("Unless you are downgrading the members in place, cancel it with an etcdctl of 3.6 or later", given))
+		decide("Unless you are downgrading the members in place, cancel it. That needs an etcdctl of 3.6 or later", given))
 )
 
 const (
@@ -160,7 +160,7 @@ var (
 // Voters cannot reach each other.
 var (
 	PeerURLWrong = warning("PeerURLWrong", Lasting, memberDown, wrongURL, run("Run as root on {this node}", given)).
-			explained("The other members cannot connect to a member, and its peer URL in the member list does not lead to its node, for example after a change of the node's address. Two such members do not reach each other.", "Run `quorumd status`, and then the `etcdctl member update` command that it shows.")
+			explained("The other members cannot connect to a member, and its peer URL in the member list does not lead to its node, for example after a change of the node's address. Two such members do not reach each other.", "Run `quorumd status`, and then the command that it shows.")
 	CorrectURL = run("Correct the peer URL of {node}. Run as root on {this node}", given)
 
 	VotersDisconnected = warning("VotersDisconnected", Lasting, memberDown, "{text}", nextStepInStatus)

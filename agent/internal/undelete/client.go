@@ -104,8 +104,8 @@ func (j Job) explain(verb string, k *key, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, rpctypes.ErrPermissionDenied):
-		return fmt.Errorf("etcd's user %q may not %s the key %s: it needs a role with the permission readwrite for the keys, or the role root; to grant that, run: %s root",
-			j.User, verb, key, shell.Command("etcdctl user grant-role", j.User))
+		return fmt.Errorf("etcd's user %q may not %s the key %s: it needs a role with the permission readwrite for the keys, or the role root; to grant that, run: %s",
+			j.User, verb, key, model.Etcdctl("", "--user", "root", "user", "grant-role", j.User, "root"))
 	case errors.Is(err, rpctypes.ErrNoSpace):
 		return errFull
 	case errors.Is(err, rpctypes.ErrRequestTooLarge):

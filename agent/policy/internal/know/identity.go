@@ -34,7 +34,7 @@ func (p *Pass) identify() (own model.Identity, why say.Text) {
 		return p.identifyByPort(runs, disk, saved)
 	case answers && disk.IsZero() && saved.IsZero(): // for example a static pod of Kubernetes
 		return model.Identity{}, say.Detailf("etcd responds at %s as %s, but %s",
-			p.View.Self.ClientURL, runs, problem.WithoutUnit.On(p.Config.Platform.Words).With(say.Command(model.RemoveMemberCommand(runs.Member))))
+			p.View.Self.ClientURL, runs, problem.WithoutUnit.On(p.Config.Platform.Words).With(model.CmdRemoveMember.With(runs.Member.String()).At(p.View.Self.ClientURL).Value()))
 	}
 	return p.identifyByDisk(disk, saved)
 }

@@ -186,7 +186,7 @@ func (a *adviser) explainNoReport(v know.MemberReport) (*problem.Problem, model.
 		return problem.OnlyAgentRuns, a.awaitVoterState(v, problem.OnlyAgentRuns, advice.ARestart, problem.FindOutWhy)
 	}
 	if m, listed := a.List.Find(v.Member); listed && v.Instance == "" && m.Name == "" {
-		return problem.VoterNeverStarted, a.about(v, problem.VoterNeverStarted.Step, say.ID(v.Member))
+		return problem.VoterNeverStarted, a.about(v, problem.VoterNeverStarted.Step, advice.Etcdctl(a.Pass, model.CmdRemoveMember.With(v.Member.String())))
 	}
 	_, holds := disruptionOf(a.Pass, v) // the release of the lock shows that the machine has just run
 	condition := fmt.Sprint(v.Name(), " does not respond, holds the lock: ", holds)

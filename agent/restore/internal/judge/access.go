@@ -46,7 +46,7 @@ func (v *Verdict) compareAccess(restored *Access, own Own) {
 		v.note("Authentication is %s in the snapshot. This node has no data to compare authentication, users and roles with.", state)
 		return
 	case now.Enabled && !restored.Enabled:
-		v.warn("the restore turns authentication off, so each client can read and write all keys; afterwards, check the users and roles, and run: etcdctl auth enable")
+		v.warn("the restore turns authentication off, so each client can read and write all keys; afterwards, check the users and roles, and run: quorumd etcdctl auth enable")
 	case !now.Enabled && restored.Enabled:
 		v.warn("the restore turns authentication on, so each client needs a user of the snapshot, and so does the agent")
 	}
