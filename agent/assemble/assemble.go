@@ -42,7 +42,7 @@ func (n *node) commonDeps(self model.Self, p parts) agent.Deps {
 		Certs:         n.certs,
 		Machine:       p.conn,
 		RebootSources: n.rebootSources(p),
-		Rebooters:     rebooters{state: p.conn.StateIfActive, fleetLock: n.cfg.Listen.FleetLock, root: "/"}.find,
+		Rebooters:     newRebooters(p.conn, n.cfg).find,
 		Scripts: scriptRunner{cfg: n.cfg.Reboot, log: n.log,
 			env: []string{"QUORUMD_INSTANCE=" + string(self.Instance), "QUORUMD_CLUSTER=" + p.cluster}},
 		Notify: n.notify, Manifest: n.manifestReader(),

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/host"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/shell"
@@ -22,11 +23,18 @@ const (
 
 // rebooters finds the units that can reboot this machine without quorumd's lock.
 type rebooters struct {
-	state func(ctx context.Context, unit string) (units.UnitState, error)
+	state    func(ctx context.Context, unit string) (units.UnitState, error)
+	schedule func(ctx context.Context, timer string) (units.Schedule, error)
+	apt      *host.Apt
+	reboot   config.Reboot
 	// fleetLock is the value of listen.fleetlock.
 	fleetLock string
-	// root is the directory that contains Zincati's directories.
+	// root is "/", except in tests.
 	root string
+}
+
+func newRebooters(conn *units.Conn, cfg config.Config) rebooters {
+	return rebooters{state: conn.StateIfActive, schedule: conn.Schedule, apt: &host.Apt{Root: "/"}, reboot: cfg.Reboot, fleetLock: cfg.Listen.FleetLock, root: "/"}
 }
 
 // find returns the units that are active now.
@@ -47,16 +55,21 @@ func (r rebooters) find(ctx context.Context) (found []model.Rebooter, err error)
 			}
 		}
 	}
-	return found, nil
+	updaters, err := r.findUpdaters(ctx)
+	return append(found, updaters...), err
 }
 
-// zincati returns why a Zincati that has started at the given time can reboot without the lock, and
-// what to do. It returns "" if Zincati uses the lock, or installs no updates.
+// zincati returns why a Zincati that has started at the given time can reboot without the lock or outside its
+// window, and what to do. It returns "" if neither can happen.
 func (r rebooters) zincati(started time.Time) (why, do string) {
 	const restart = "run: systemctl restart zincati"
 	z, err := host.ReadZincati(r.root)
 	if err != nil {
 		return "it is unknown whether it uses quorumd's lock: " + err.Error(), "correct the file, then " + restart
+	}
+	var keepWindow []string
+	if losesWindow := z.Enabled && len(z.Windows) > 0 && len(r.reboot.Windows) == 0; losesWindow && r.fleetLock != "" {
+		keepWindow = []string{setWindows(r.windowsOfZincati(z))}
 	}
 	switch {
 	case z.Enabled && z.Strategy != "fleet_lock":
@@ -65,6 +78,9 @@ func (r rebooters) zincati(started time.Time) (why, do string) {
 		why = fmt.Sprintf("it requests its lock from %q, not from this agent", z.LockURL)
 	case !started.IsZero() && z.Changed.After(started):
 		return "its settings have changed since its start, so it possibly reboots this machine without checking etcd's quorum", restart
+	case keepWindow != nil:
+		return "with quorumd's lock, it ignores its window, and reboots this machine at any time",
+			fmt.Sprintf("%s in quorumd.yaml, or delete the window from %s", keepWindow[0], z.WindowFile)
 	default:
 		return "", ""
 	}
@@ -76,7 +92,7 @@ func (r rebooters) zincati(started time.Time) (why, do string) {
 	if filepath.Base(z.File) > filepath.Base(file) { // that file would override quorumd's file
 		file = filepath.Join(filepath.Dir(file), filepath.Base(z.File))
 	}
-	return why, fmt.Sprintf("set %s in %s, then %s", settings, file, restart)
+	return why, firstInConfig(keepWindow...) + fmt.Sprintf("set %s in %s, then %s", settings, file, restart)
 }
 
 // serves reports whether a URL leads to this agent's FleetLock port.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/host"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -40,7 +41,7 @@ func TestRebooters(t *testing.T) {
 		{name: "another port", active: zincatiUnit, files: files{own + "a.toml": strings.Replace(lock, "2383", "3333", 1)}, want: "not from this agent"},
 		{name: "invalid file", active: zincatiUnit, files: files{own + "a.toml": "[updates]\nstrategy = fleet_lock\n"}, want: "a.toml: toml: line 2"},
 	} {
-		r := rebooters{root: t.TempDir(), fleetLock: "127.0.0.1:2383", state: func(_ context.Context, unit string) (units.UnitState, error) {
+		r := rebooters{root: t.TempDir(), apt: &host.Apt{Root: t.TempDir()}, fleetLock: "127.0.0.1:2383", state: func(_ context.Context, unit string) (units.UnitState, error) {
 			if unit != tt.active {
 				return units.UnitState{ActiveState: units.ActiveStateInactive}, nil
 			}

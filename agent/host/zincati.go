@@ -24,6 +24,18 @@ type Zincati struct {
 	File string
 	// Changed is the time of the last change of such a file.
 	Changed time.Time
+	// Windows are those of all files, and WindowFile is the last file with one. Only the strategy periodic uses them.
+	Windows    []ZincatiWindow
+	WindowFile string
+	// TimeZone is the zone of all windows: a name, or "localtime".
+	TimeZone string
+}
+
+// ZincatiWindow is an entry of updates.periodic.window.
+type ZincatiWindow struct {
+	Days    []string `toml:"days"`
+	Start   string   `toml:"start_time"`
+	Minutes uint32   `toml:"length_minutes"`
 }
 
 // zincatiFile is the part of a file that quorumd reads. A key that is not set is nil.
@@ -34,13 +46,17 @@ type zincatiFile struct {
 		FleetLock struct {
 			BaseURL *string `toml:"base_url"`
 		} `toml:"fleet_lock"`
+		Periodic struct {
+			TimeZone *string         `toml:"time_zone"`
+			Windows  []ZincatiWindow `toml:"window"`
+		} `toml:"periodic"`
 	} `toml:"updates"`
 }
 
 // ReadZincati reads Zincati's configuration below the directory root, which is usually "/". As in
 // Zincati, the files apply in the order of their names, whatever their directory is.
 func ReadZincati(root string) (Zincati, error) {
-	z := Zincati{Enabled: true, Strategy: "immediate"}
+	z := Zincati{Enabled: true, Strategy: "immediate", TimeZone: "UTC"}
 	paths, err := zincatiFiles(root)
 	if err != nil {
 		return z, err
@@ -58,7 +74,13 @@ func ReadZincati(root string) (Zincati, error) {
 		if err := foreign.TOML(text, &f); err != nil {
 			return z, fmt.Errorf("read %s: %w", path, err)
 		}
-		if f == (zincatiFile{}) {
+		override(&z.TimeZone, f.Updates.Periodic.TimeZone)
+		for _, w := range f.Updates.Periodic.Windows {
+			if len(w.Days) > 0 {
+				z.Windows, z.WindowFile = append(z.Windows, w), path
+			}
+		}
+		if u := f.Updates; u.Enabled == nil && u.Strategy == nil && u.FleetLock.BaseURL == nil {
 			continue
 		}
 		override(&z.Enabled, f.Updates.Enabled)
