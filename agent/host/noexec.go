@@ -35,6 +35,15 @@ func startable(argv []string) ([]string, error) {
 	return append(interpreter, argv...), nil
 }
 
+// checkLineEnds recognizes a script from Windows. The kernel would only report that a file does not exist.
+func checkLineEnds(path string) error {
+	// Ignore the error, because the file can be a binary.
+	if interpreter, _ := readInterpreter(path); strings.HasSuffix(strings.Join(interpreter, " "), "\r") {
+		return errors.New("it has Windows' line ends: convert it, for example with dos2unix")
+	}
+	return nil
+}
+
 // isExecutableUnderNoexec reports whether a file's mode allows its start, but its mount does not. It
 // ignores errors, because the start of the program reports them.
 func isExecutableUnderNoexec(path string) bool {

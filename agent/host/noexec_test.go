@@ -89,6 +89,18 @@ func TestNoexecRefusals(t *testing.T) {
 	ok(t, errors.Join(s.Check()...))
 }
 
+func TestWindowsLineEnds(t *testing.T) {
+	s, _ := scripts(t, nil)
+	for _, first := range []string{"#!/bin/sh", "#!/usr/bin/env sh"} {
+		write(t, filepath.Join(s.Dir, "10-a"), first+"\r\ntrue\r\n", 0o700)
+		for name, err := range map[string]error{"Run": s.Run(t.Context()), "Check": errors.Join(s.Check()...)} {
+			if err == nil || !strings.Contains(err.Error(), "10-a: it has Windows' line ends") {
+				t.Errorf("%s returned %v for %s, want the script and its line ends", name, err, first)
+			}
+		}
+	}
+}
+
 func TestSentinelUnderNoexec(t *testing.T) {
 	path := filepath.Join(noexecDir(t), "sentinel")
 	write(t, path, "#!/bin/sh\ntest \"$1\" = yes\n", 0o700)

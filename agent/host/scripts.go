@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,7 +75,8 @@ func (s Scripts) Check() (problems []error) {
 		return []error{err}
 	}
 	for _, path := range paths {
-		if _, err := startable([]string{path}); err != nil {
+		_, err := startable([]string{path})
+		if err = cmp.Or(err, checkLineEnds(path)); err != nil {
 			problems = append(problems, &ScriptError{path, err})
 		}
 	}
@@ -91,9 +93,9 @@ func (s Scripts) runOne(ctx context.Context, path string) error {
 	case errors.Is(err, errTimeLimit):
 		return fmt.Errorf("%w of %s", err, s.Each)
 	case err != nil:
-		return err
+		return cmp.Or(checkLineEnds(path), err)
 	case e.code != 0:
-		return errors.New(e.String())
+		return cmp.Or(checkLineEnds(path), errors.New(e.String()))
 	}
 	s.Log.Info("script ended", "script", path, "seconds", time.Since(began).Seconds())
 	return nil
