@@ -64,12 +64,17 @@ func (m machine) allCommands() [][]string {
 		append([]string{"systemctl", "start", "--no-block"}, start...))
 }
 
+// mergeHow keeps the files and commands of the earlier parts of multipart user data. By default,
+// cloud-init replaces their lists, whatever those parts ask for.
+const mergeHow = "list(append)+dict(no_replace,recurse_list)+str()"
+
 // renderCloudInit returns user data for cloud-init.
 func renderCloudInit(m machine) ([]byte, error) {
 	doc := struct {
+		MergeHow   string      `yaml:"merge_how"`
 		WriteFiles []writeFile `yaml:"write_files"`
 		RunCmd     [][]string  `yaml:"runcmd"`
-	}{writeFiles(m.allFiles()), m.allCommands()}
+	}{mergeHow, writeFiles(m.allFiles()), m.allCommands()}
 	out, err := yamlOf(doc)
 	return slices.Concat([]byte(cloudConfigHead), out), err
 }

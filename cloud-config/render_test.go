@@ -69,6 +69,7 @@ func fromIgnition(t *testing.T, text string) provided {
 
 // cloudInitDoc contains the keys of cloud-init that this project uses.
 type cloudInitDoc struct {
+	MergeHow   string `yaml:"merge_how"`
 	WriteFiles []struct {
 		Path, Owner, Permissions, Content string
 	} `yaml:"write_files"`

@@ -15,6 +15,7 @@ import (
 
 // userData is the part of cloud-init's cloud-config that [Host.Apply] supports.
 type userData struct {
+	MergeHow   string `yaml:"merge_how"` // has no effect on a single part
 	WriteFiles []struct {
 		Path        string
 		Owner       string
