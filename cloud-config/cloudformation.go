@@ -154,7 +154,7 @@ func imageReference(i config.Image) string { return "resolve:ssm:" + i.Parameter
 func parameters(f Format, i config.Image) object {
 	all := object{
 		{key: "ClusterName", value: parameter("String", "Name of the group and of its cluster. DO NOT CHANGE IT LATER, because another name creates another group",
-			pair{key: "AllowedPattern", value: groupPattern.String()})},
+			pair{key: "AllowedPattern", value: stackGroupPattern.String()})},
 		// The size is a string, because it is a key of the mappings.
 		{key: "Size", value: parameter("String", "Number of members, which must be odd. An even number tolerates no more failures than the odd number below it",
 			pair{key: "Default", value: "3"}, pair{key: "AllowedValues", value: []string{"1", "3", "5", "7"}})},

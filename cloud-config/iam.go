@@ -94,6 +94,11 @@ func rolePolicy(image config.Image, group, instances, region any, additional ...
 	}, nil
 }
 
+// literalInPolicy escapes the characters that IAM would take for a wildcard or a variable.
+func literalInPolicy(name string) string {
+	return strings.NewReplacer("*", "${*}", "?", "${?}", "$", "${$}").Replace(name)
+}
+
 // changedInstance is IAM's variable for the id of the instance that a request changes.
 const changedInstance = "${ec2:InstanceID}"
 

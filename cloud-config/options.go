@@ -105,10 +105,11 @@ type Options struct {
 const (
 	sumPattern     = pattern(`^[0-9a-f]{64}$`)
 	versionPattern = pattern(`^3\.[0-9]{1,3}\.[0-9]{1,3}$`)
-	// groupPattern excludes characters with a special meaning in a policy, although AWS allows
-	// them.
-	groupPattern  = pattern(`^[A-Za-z0-9._/@=+-]{1,255}$`)
-	regionPattern = pattern(`^[a-z]{2,4}(-[a-z]+)+-[0-9]+$`)
+	// groupPattern has the printable characters that a policy can contain, except the colon, which AWS refuses in a name.
+	groupPattern = pattern(`^[ -9;-~\xa1-\xff]{1,255}$`)
+	// stackGroupPattern also excludes $, * and ?, because CloudFormation cannot escape them in the policy.
+	stackGroupPattern = pattern(`^[ -#%-)+-9;->@-~\xa1-\xff]{1,255}$`)
+	regionPattern     = pattern(`^[a-z]{2,4}(-[a-z]+)+-[0-9]+$`)
 	// dirPattern excludes characters with a special meaning in a unit file or a shell.
 	dirPattern     = pattern(`^[A-Za-z0-9._/-]+$`)
 	accountPattern = pattern(`^[0-9]{12}$`)
@@ -286,14 +287,14 @@ func (o Options) checkIAM() error {
 		pattern     pattern
 		allowed     string
 	}{
-		{"--group", o.Group, groupPattern, "the Auto Scaling group's name, of letters, digits and ._/@=+-"},
+		{"--group", o.Group, groupPattern, "the Auto Scaling group's name, of at most 255 characters of Latin-1, without a colon"},
 		{"--region", o.Region, regionPattern, "a region such as eu-central-1"},
 		{"--account", o.Account, accountPattern, "12 digits"},
 	} {
 		switch {
 		case p.value == "" && p.flag == "--group":
 			errs = append(errs, fmt.Errorf("--group is required: %s", p.allowed))
-		case p.value != "" && !p.pattern.MatchString(p.value):
+		case p.value == "*" || p.value != "" && !p.pattern.MatchString(p.value):
 			errs = append(errs, fmt.Errorf("invalid %s %q: must be %s", p.flag, p.value, p.allowed))
 		}
 	}

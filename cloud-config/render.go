@@ -76,7 +76,7 @@ func userData(f Format, o Options, c config.Config) ([]byte, error) {
 // renderIAM writes the policy as JSON for IAM.
 func renderIAM(o Options, c config.Config) ([]byte, error) {
 	a := arns{partition: partition(o.Region), region: cmp.Or(o.Region, "*"), account: cmp.Or(o.Account, "*"), text: plainText}
-	policy, err := rolePolicy(c.Image, a.regionalARN("autoscaling", "autoScalingGroup:*:autoScalingGroupName/"+o.Group), a.regionalARN("ec2", "instance/*"), o.Region, optionalRights(o, c, a)...)
+	policy, err := rolePolicy(c.Image, a.regionalARN("autoscaling", "autoScalingGroup:*:autoScalingGroupName/"+literalInPolicy(o.Group)), a.regionalARN("ec2", "instance/*"), o.Region, optionalRights(o, c, a)...)
 	if err != nil {
 		return nil, err
 	}

@@ -121,6 +121,9 @@ func (a *app) cloudConfig(f cloudconfig.Format, o cloudconfig.Options) error {
 	if _, err := a.ui.out.Write(out); err != nil {
 		return err
 	}
+	if strings.ContainsAny(o.Group, "*?") {
+		a.ui.say("The policy is for the one group with exactly this name: * and ? in --group are no wildcards.")
+	}
 	if f == cloudconfig.IAM {
 		a.ui.say("The Describe actions apply to \"*\" because AWS cannot limit them to a resource. The actions\n" +
 			"of lifecycle hooks are limited to the group. AWS cannot limit them to the calling instance.")
