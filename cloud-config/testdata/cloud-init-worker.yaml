@@ -1,4 +1,5 @@
 #cloud-config
+merge_how: list(append)+dict(no_replace,recurse_list)+str()
 write_files:
   - path: /etc/quorumd/install.sh
     owner: root:root

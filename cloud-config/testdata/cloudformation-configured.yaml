@@ -5,7 +5,7 @@ Parameters:
   ClusterName:
     Type: String
     Description: Name of the group and of its cluster. DO NOT CHANGE IT LATER, because another name creates another group
-    AllowedPattern: ^[A-Za-z0-9._/@=+-]{1,255}$
+    AllowedPattern: ^[ -#%-)+-9;->@-~\xa1-\xff]{1,255}$
   Size:
     Type: String
     Description: Number of members, which must be odd. An even number tolerates no more failures than the odd number below it
@@ -388,6 +388,7 @@ Resources:
         UserData:
           Fn::Base64: |
             #cloud-config
+            merge_how: list(append)+dict(no_replace,recurse_list)+str()
             write_files:
               - path: /etc/quorumd/install.sh
                 owner: root:root

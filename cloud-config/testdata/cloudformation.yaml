@@ -5,7 +5,7 @@ Parameters:
   ClusterName:
     Type: String
     Description: Name of the group and of its cluster. DO NOT CHANGE IT LATER, because another name creates another group
-    AllowedPattern: ^[A-Za-z0-9._/@=+-]{1,255}$
+    AllowedPattern: ^[ -#%-)+-9;->@-~\xa1-\xff]{1,255}$
   Size:
     Type: String
     Description: Number of members, which must be odd. An even number tolerates no more failures than the odd number below it

@@ -365,6 +365,7 @@ resource "aws_launch_template" "etcd" {
   }
   user_data = base64encode(<<END_OF_USER_DATA
 #cloud-config
+merge_how: list(append)+dict(no_replace,recurse_list)+str()
 write_files:
   - path: /etc/quorumd/install.sh
     owner: root:root
