@@ -170,6 +170,19 @@ func TestInitTerraform(t *testing.T) {
 	r.sh(t, "aws s3 ls s3://"+d.Bucket()+"/backups/clusters/a1")
 }
 
+// TestInitEncrypted deploys a new cluster with encrypted backups. Its nodes create the key, so no file has one.
+func TestInitEncrypted(t *testing.T) {
+	r, c := newRig(t), newCloud()
+	m := newManual(t, c)
+	r.sh(t, m.command(t, "README.md", "bin/quorumd init")+" --encrypt-backups")
+	r.sh(t, m.command(t, "README.md", "terraform -chdir=etcd init")+"\n"+m.command(t, "README.md", "terraform -chdir=etcd apply"))
+	r.sh(t, "grep -F 'key_parameter: /quorumd/etcd/backup-key' etcd/quorumd.yaml")
+	r.fails(t, "grep -rI AGE-SECRET-KEY-1 etcd", 1, "")
+	if policies := r.sh(t, printPolicies); strings.Count(policies, "parameter/quorumd/etcd/backup-key") != 2 {
+		t.Errorf("the role must be allowed to create the key, and to read it:\n%s", policies)
+	}
+}
+
 // TestInitCloudFormation follows the manual from init to a second creation of the cluster.
 func TestInitCloudFormation(t *testing.T) {
 	r, c := newRig(t), newCloud()
