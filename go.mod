@@ -28,6 +28,10 @@ require (
 	// Units over D-Bus, and sd_notify.
 	github.com/coreos/go-systemd/v22 v22.7.0
 	github.com/godbus/dbus/v5 v5.2.4
+	// Ignition's own parser and rules of merging check an operator's file. Keep it at the version that Flatcar
+	// has, as in test/ignition. Ignition reads embedded files with dataurl.
+	github.com/coreos/ignition/v2 v2.24.0
+	github.com/vincent-petithory/dataurl v1.0.0
 	// Reads sizes such as 8GiB. etcd uses it, too.
 	github.com/dustin/go-humanize v1.0.1
 	// Tests: compares whole values.
@@ -90,7 +94,9 @@ require (
 	github.com/aws/aws-sdk-go-v2/service/ssooidc v1.44.3 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	github.com/coreos/go-json v0.0.0-20230131223807-18775e0fb4fb // indirect
 	github.com/coreos/go-semver v0.3.1 // indirect
+	github.com/coreos/vcontext v0.0.0-20230201181013-d72178a18687 // indirect
 	github.com/go-logr/logr v1.4.4 // indirect
 	github.com/go-logr/stdr v1.2.2 // indirect
 	github.com/golang-jwt/jwt/v5 v5.3.1 // indirect

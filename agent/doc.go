@@ -127,6 +127,7 @@
 //	cmd/quorumd/internal/top         quorumd top
 //	cmd/quorumd/internal/uninstall   quorumd uninstall
 //	cloud-config                     user data, templates and the IAM policy
+//	cloud-config/internal/ignitionfile  reads an operator's Ignition file
 //	agent/config/locksmith           converts the settings of locksmithd
 //	units/release                    builds and tests the files of a release
 //	cmd/quorumd-demo                 a cluster in an emulated Auto Scaling group
