@@ -2,7 +2,6 @@ package cloudconfig
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -56,6 +55,8 @@ type Deployment struct {
 	DiskGiB        int    `json:"disk_gib"`
 	SessionManager bool   `json:"session_manager"`
 	KeyPair        string `json:"key_pair"`
+	// DataDiskGiB is the size of a second volume, or 0. The operator's Ignition file formats and mounts it.
+	DataDiskGiB int `json:"data_disk_gib,omitempty"`
 
 	// If BinaryURL is empty, the deployment uploads [BinaryFile] to its bucket.
 	BinaryURL    string `json:"binary_url"`
@@ -69,6 +70,9 @@ type Deployment struct {
 
 	// Machines is nil for a deployment in AWS.
 	Machines *Machines `json:"machines,omitempty"`
+
+	// Own is read from the directory at each update. On machines, [MachineInput] has its files instead.
+	Own Own `json:"-"`
 }
 
 // Names of files in the directory of a deployment.
@@ -156,7 +160,7 @@ func (d Deployment) ImageFixesEtcd() bool { return strings.Contains(path.Base(d.
 
 func (d Deployment) options(configuration []byte) Options {
 	return Options{Binary: Download{URL: d.BinarySource(), SHA256: d.BinarySHA256}, Config: configuration,
-		EtcdVersion: d.EtcdVersion, EtcdImage: d.EtcdImage, UserData: d.System.format()}
+		EtcdVersion: d.EtcdVersion, EtcdImage: d.EtcdImage, UserData: d.System.format(), Own: d.Own, OwnURL: d.OwnURL()}
 }
 
 // UserData returns the user data of the deployment's instances. configuration is the content of
@@ -196,7 +200,18 @@ func (d Deployment) Files(configuration []byte, source string) ([]File, error) {
 		return nil, err
 	}
 	p.userData = string(data)
-	if d.Format == Terraform {
+	if d.Own.IsEmpty() {
+		return p.templates()
+	}
+	if p.bundle, err = d.Own.Bundle(); err != nil {
+		return nil, err
+	}
+	files, err := p.templates()
+	return append(files, p.bundle.File()), err
+}
+
+func (p plan) templates() ([]File, error) {
+	if p.Format == Terraform {
 		return p.terraformFiles()
 	}
 	return p.cloudFormationFiles()
@@ -208,6 +223,7 @@ type plan struct {
 	options  Options
 	config   config.Config
 	userData string
+	bundle   Bundle // nil if the operator has added nothing
 }
 
 // aroundConfig returns the user data before and after the configuration, which Ignition gets in
@@ -222,9 +238,12 @@ func (p plan) aroundConfig() (before, after string, err error) {
 
 // checksums returns the SHA-256 of each file that the templates were generated from, by name.
 func (p plan) checksums() [][2]string {
-	sums := [][2]string{{ConfigFile, fmt.Sprintf("%x", sha256.Sum256(p.options.Config))}}
+	sums := [][2]string{{ConfigFile, sumOf(p.options.Config)}}
 	if p.BinaryURL == "" {
 		sums = append(sums, [2]string{BinaryFile, p.BinarySHA256})
+	}
+	if p.bundle != nil {
+		sums = append(sums, [2]string{BundleFile, sumOf(p.bundle)})
 	}
 	return sums
 }

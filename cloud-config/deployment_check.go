@@ -19,6 +19,8 @@ import (
 const (
 	minDiskGiB = 20
 	maxDiskGiB = 16384
+	// A second volume needs no room for the system.
+	minDataDiskGiB = 10
 )
 
 // The oldest and the newest minor version of etcd 3 that quorumd supports.
@@ -107,6 +109,9 @@ func (d Deployment) check(complete bool) error {
 	}
 	if d.DiskGiB < minDiskGiB || d.DiskGiB > maxDiskGiB {
 		errs = append(errs, fmt.Errorf("invalid --disk-size %d: must be between %d and %d (GiB)", d.DiskGiB, minDiskGiB, maxDiskGiB))
+	}
+	if d.DataDiskGiB != 0 && (d.DataDiskGiB < minDataDiskGiB || d.DataDiskGiB > maxDiskGiB) {
+		errs = append(errs, fmt.Errorf("invalid --data-disk-size %d: must be between %d and %d (GiB), or 0 for no second volume", d.DataDiskGiB, minDataDiskGiB, maxDiskGiB))
 	}
 	return errors.Join(errs...)
 }

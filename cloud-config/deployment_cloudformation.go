@@ -49,6 +49,9 @@ func (p plan) cloudFormationFiles() ([]File, error) {
 	if p.BinaryURL == "" {
 		between += shell.Command("aws s3 cp --only-show-errors --region", p.Region, BinaryFile, p.BinarySource()) + "\n"
 	}
+	if p.bundle != nil {
+		between += shell.Command("aws s3 cp --only-show-errors --region", p.Region, BundleFile, p.bundle.In(p.OwnURL())) + "\n"
+	}
 	return []File{
 		{"base.yaml", 0o644, base},
 		{"group.yaml", 0o644, group},

@@ -28,7 +28,7 @@ esac`
 			dir := writeDeployment(t, d, d.Config())
 			write := func(name, text string) error { return os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755) }
 			err := errors.Join(write("aws", aws), write(cloudconfig.ConfigFile, string(d.Config())))
-			for _, name := range []string{sum, "sh", "env", "dirname"} {
+			for _, name := range []string{sum, "sh", "env", "dirname", "find", "sort"} {
 				path, missing := exec.LookPath(name)
 				if missing != nil {
 					t.Skipf("%s is not installed", name)

@@ -89,7 +89,7 @@ func (p plan) withOperatorParameters(s stack) stack {
 		with(ifGiven("RolePath"), "Role", "Properties", "Path").
 		with(onlyIf("HasPolicies", splitAtCommas(ref("Policies"))), "Role", "Properties", "ManagedPolicyArns").
 		with(object{{key: "Fn::If", value: groups}}, inTemplate("SecurityGroupIds")...).
-		with(onlyIf("HasDisk", []object{rootVolume().with(ifGiven("DiskKmsKey"), "Ebs", "KmsKeyId")}), inTemplate("BlockDeviceMappings")...).
+		with(onlyIf("HasDisk", p.stackVolumes()), inTemplate("BlockDeviceMappings")...).
 		with(when("HasClientCidr", clients), "ClientCidrIngress").
 		with(when("HasBucketKmsKey", policyOfRole("quorumd-bucket-key", key)), "BucketKeyPolicy").
 		// The first instances need the key to read the binary. DependsOn cannot have a condition.

@@ -34,12 +34,15 @@ func (p plan) fill(text string, more ...string) []byte {
 		"{{.Head}}\n", generatedHead,
 		"{{.Name}}", p.Name, "{{.Region}}", p.Region, "{{.Account}}", p.Account, "{{.Size}}", strconv.Itoa(p.Size),
 		"{{.Bucket}}", p.Bucket(), "{{.BinaryKey}}", p.binaryKey(), "{{.BinaryFile}}", BinaryFile, "{{.DNSName}}", p.DNSName,
+		"{{.BundleKey}}", p.bundle.In(bundleDir), "{{.BundleFile}}", BundleFile, "{{.OwnSum}}", p.Own.sourcesSum(),
+		"{{.DataDevice}}", dataDevice, "{{.DataGiB}}", strconv.Itoa(p.DataDiskGiB),
 	)...).Replace(withSections(text, p.sections())))
 }
 
 // sections returns the conditions in the texts of a deployment, see withSections.
 func (p plan) sections() map[string]bool {
 	return map[string]bool{"deployment": true, "module": p.Module, "zone": p.Zone == "", "upload": p.BinaryURL == "",
+		"own": p.bundle != nil, "objects": p.bundle != nil || p.BinaryURL == "", "data": p.DataDiskGiB > 0,
 		"expiry": !p.config.Backup.Keep.On()} // see bucketParameters
 }
 
@@ -156,6 +159,10 @@ func (p plan) terraformGroup(defaults map[string]string) ([]byte, error) {
 	if p.BinaryURL == "" {
 		o.Binary.URL = terraformBucket + p.binaryKey()
 		userData = strings.ReplaceAll(userData, p.BinarySource(), o.Binary.URL)
+	}
+	if p.bundle != nil {
+		o.OwnURL = terraformBucket + bundleDir
+		userData = strings.ReplaceAll(userData, p.bundle.In(p.OwnURL()), p.bundle.In(o.OwnURL))
 	}
 	return terraformGroup{userData: userData, defaults: defaults, sections: p.sections()}.render(o, c)
 }

@@ -50,6 +50,7 @@ func writeDeployment(t *testing.T, d cloudconfig.Deployment, configuration []byt
 func deploymentTemplates(t *testing.T) (paths []string) {
 	t.Helper()
 	own, given := deployments(cloudconfig.CloudFormation)
+	given.DataDiskGiB, given.Own.Files = 20, []cloudconfig.File{{Name: "note"}}
 	for _, d := range []cloudconfig.Deployment{own, given} {
 		configuration := d.Config()
 		if d.Zone != "" {

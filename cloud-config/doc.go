@@ -34,6 +34,11 @@
 // For a fixed list of machines, [Deployment.MachineFiles] writes the same files and units for Ignition,
 // and as a script for a running machine. Unlike user data, these files contain the key of the CA.
 //
+// # The operator's part
+//
+// [Own] has the operator's Ignition file and further files. User data either contains them, or downloads
+// them as one [Bundle]. Ignition merges both parts on the machine, and this package refuses a collision.
+//
 // # Validation
 //
 // All options are checked before anything is written, because a machine that has received invalid

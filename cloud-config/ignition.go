@@ -5,20 +5,27 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"slices"
+
+	"github.com/quorumd/quorumd/cloud-config/internal/ignitionfile"
 )
 
 // These types describe files and units for both Ignition and Butane, which have nearly the same
 // fields. Ignition reads them as JSON, and Butane as YAML.
 type (
 	ignitionDoc struct {
-		Ignition struct {
-			Version string `json:"version"`
-		} `json:"ignition" yaml:"-"`
-		Variant string          `json:"-" yaml:"variant"`
-		Version string          `json:"-" yaml:"version"`
-		Storage ignitionStorage `json:"storage" yaml:"storage"`
-		Systemd ignitionSystemd `json:"systemd" yaml:"systemd"`
-		Passwd  *ignitionPasswd `json:"passwd,omitempty" yaml:"-"`
+		Variant  string          `json:"-" yaml:"variant"`
+		Version  string          `json:"-" yaml:"version"`
+		Ignition ignitionHead    `json:"ignition" yaml:"ignition,omitempty"`
+		Storage  ignitionStorage `json:"storage" yaml:"storage"`
+		Systemd  ignitionSystemd `json:"systemd" yaml:"systemd"`
+		Passwd   *ignitionPasswd `json:"passwd,omitempty" yaml:"-"`
+	}
+	ignitionHead struct {
+		Version string `json:"version" yaml:"-"`
+		Config  struct {
+			Merge []ignitionContents `json:"merge" yaml:"merge"`
+		} `json:"config,omitzero" yaml:"config"`
+		ignitionfile.Network `yaml:"-"`
 	}
 	ignitionPasswd struct {
 		Users []ignitionUser `json:"users"`
@@ -49,14 +56,14 @@ type (
 		// data URL.
 		Inline       string                `json:"-" yaml:"inline,omitempty"`
 		Source       string                `json:"source,omitempty" yaml:"source,omitempty"`
-		Compression  string                `json:"compression,omitempty" yaml:"-"`
+		Compression  string                `json:"compression,omitempty" yaml:"compression,omitempty"`
 		Verification *ignitionVerification `json:"verification,omitempty" yaml:"verification,omitempty"`
 	}
 	ignitionVerification struct {
 		Hash string `json:"hash" yaml:"hash"`
 	}
 	ignitionSystemd struct {
-		Units []ignitionUnit `json:"units" yaml:"units"`
+		Units []ignitionUnit `json:"units,omitempty" yaml:"units"`
 	}
 	ignitionUnit struct {
 		Name     string           `json:"name" yaml:"name"`
@@ -88,20 +95,10 @@ func ignitionOf(m machine, butane bool) ignitionDoc {
 	}
 	for _, f := range m.files {
 		// Replace the file if the image already has one.
-		out := ignitionFile{Path: f.path, Overwrite: true, Mode: f.mode, Octal: octal(f.mode)}
-		switch {
-		case f.from.URL != "":
-			out.Contents.Source = f.from.URL
-			out.Contents.Verification = &ignitionVerification{Hash: "sha256-" + f.from.SHA256}
-		case butane:
-			out.Contents.Inline = f.content
-		default:
-			out.Contents.Source = "data:;base64," + base64.StdEncoding.EncodeToString([]byte(f.content))
-		}
-		if f.compressed {
-			out.Contents.Compression = "gzip"
-		}
-		doc.Storage.Files = append(doc.Storage.Files, out)
+		doc.Storage.Files = append(doc.Storage.Files, ignitionFile{Path: f.path, Overwrite: true, Mode: f.mode, Octal: octal(f.mode), Contents: contentsOf(f, butane)})
+	}
+	for _, f := range m.merged {
+		doc.Ignition.Config.Merge = append(doc.Ignition.Config.Merge, contentsOf(f, butane))
 	}
 	for _, u := range m.units {
 		out := ignitionUnit{Name: u.name, Enabled: u.enabled, Mask: u.masked, Contents: u.content}
@@ -116,9 +113,24 @@ func ignitionOf(m machine, butane bool) ignitionDoc {
 	return doc
 }
 
+func contentsOf(f file, butane bool) (c ignitionContents) {
+	switch {
+	case f.from.URL != "":
+		c.Source, c.Verification = f.from.URL, &ignitionVerification{Hash: "sha256-" + f.from.SHA256}
+	case butane && !f.compressed && f.content != "":
+		c.Inline = f.content
+	default:
+		c.Source = "data:;base64," + base64.StdEncoding.EncodeToString([]byte(f.content))
+	}
+	if f.compressed {
+		c.Compression = "gzip"
+	}
+	return c
+}
+
 func renderIgnition(m machine) ([]byte, error) {
 	doc := ignitionOf(m, false)
-	doc.Ignition.Version = ignitionVersion
+	doc.Ignition.Version, doc.Ignition.Network = ignitionVersion, m.network
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/cloud-config/internal/ignitionfile"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -33,6 +34,9 @@ type machine struct {
 	commands [][]string
 	// sshKeys are for the user core. Only Ignition installs them.
 	sshKeys []string
+	// merged are further Ignition files, which have no path. Ignition downloads with the settings of network.
+	merged  []file
+	network ignitionfile.Network
 }
 
 // file is one file that belongs to root. Exactly one of content and from is set.
@@ -71,6 +75,7 @@ func newMachine(f Format, o Options, c config.Config) (machine, error) {
 	default:
 		b.anyLinux()
 	}
+	b.ownInUserData()
 	return b.machine, b.err
 }
 

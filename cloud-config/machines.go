@@ -149,7 +149,8 @@ func (d Deployment) machine(s machineSystem, in MachineInput) (machine, error) {
 		b.anyEtcd()
 		b.agent()
 	}
-	b.ownFiles(in.Own)
+	parsed := b.embedOwn(Own{Ignition: d.Own.Ignition, Files: in.Own})
+	b.refuse(checkNoBackupKey(parsed, c.Backup.Encryption))
 	b.machine.dirs = append(b.machine.dirs, LocalBackupDir)
 	b.machine.sshKeys = slices.Clone(d.Machines.SSHKeys)
 	return b.machine, cmp.Or(b.err, checkBackupKey(in.Own, c.Backup.Encryption))

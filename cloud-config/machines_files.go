@@ -55,17 +55,21 @@ func (b *builder) ownFiles(all []File) {
 			b.err = cmp.Or(b.err, err)
 			b.file(environmentDropIn, 0o644, "[Service]\nEnvironmentFile=-"+machineOwnDir+f.Name+"\n")
 		}
-		b.file(machineOwnDir+f.Name, SecretMode|int(f.Mode&0o100), string(f.Content))
+		b.file(machineOwnDir+f.Name, ownMode(f), string(f.Content))
 	}
 }
+
+func ownMode(f File) int { return SecretMode | int(f.Mode&0o100) }
 
 func (b *builder) checkOwnFile(f File) error {
 	var problem string
 	switch {
 	case !ownNamePattern.MatchString(f.Name):
 		problem = "has an invalid name: use only letters, digits and ._+@-"
-	case slices.ContainsFunc(b.machine.files, func(other file) bool { return strings.HasPrefix(machineOwnDir+f.Name+"/", other.path+"/") }):
+	case slices.ContainsFunc(b.machine.files, func(other file) bool { return isWithin(machineOwnDir+f.Name, other.path) }):
 		problem = "would replace a file that init writes to " + machineOwnDir + ": give it another name"
+	case f.Name != EnvironmentFile && isWindowsScript(f.Content):
+		problem = windowsScriptProblem
 	case f.Name != EnvironmentFile && bytes.IndexByte(f.Content, 0) >= 0:
 		problem = "is not text in UTF-8: install programs in another way"
 	default:
@@ -111,13 +115,16 @@ func (d Deployment) LacksOfNewMachine(in MachineInput) (lacks []string) {
 	_, c, _ := d.machineConfig(machineSystems()[0], in)
 	var variables map[string]string
 	shipped := map[string]bool{}
+	parsed, _ := d.Own.parse()
+	for _, e := range parsed.Entries {
+		shipped[e.Path] = true
+	}
 	for _, f := range in.Own {
 		if shipped[machineOwnDir+f.Name] = true; f.Name == EnvironmentFile {
 			variables, _ = variablesOf(f)
-			lacks = commentWarnings(f)
 		}
 	}
-	lacks = append(lacks, strayKeyWarnings(in.Own, c.Backup.Encryption)...)
+	lacks = append(Own{Ignition: d.Own.Ignition, Files: in.Own}.Warnings(), strayKeyWarnings(in.Own, c.Backup.Encryption)...)
 	credentials := cmp.Or(variables["AWS_ACCESS_KEY_ID"], variables["AWS_SHARED_CREDENTIALS_FILE"], variables["AWS_CONFIG_FILE"])
 	if strings.HasPrefix(c.Backup.URL, "s3:") && credentials == "" {
 		lacks = append(lacks, fmt.Sprintf("a new machine cannot reach %s: write AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to %s in the directory, and update again", c.Backup.URL, EnvironmentFile))

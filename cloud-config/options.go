@@ -96,6 +96,10 @@ type Options struct {
 	ConfigName string
 	// UserData is the format of the user data in CloudFormation and Terraform. Default Ignition.
 	UserData Format
+	// Own is the operator's part of each machine. The user data contains it, unless OwnURL is set.
+	Own Own
+	// OwnURL is the directory from which Ignition downloads the result of [Own.Bundle].
+	OwnURL string
 	// These fields are only for the format IAM. Group is the name of the Auto Scaling group. Region
 	// and Account limit the policy further. Without them, the policy is valid in every region or
 	// account.
@@ -151,7 +155,7 @@ func (o Options) check(f Format) (config.Config, error) {
 	} else if f = o.userData(); !slices.Contains(UserDataFormats(), f) {
 		return c, fmt.Errorf("invalid --user-data %q: must be one of %s", f, formatNames(UserDataFormats()))
 	}
-	errs = append(errs, o.Binary.check("binary", f), o.checkEtcd(f, c), from.Locate(checkPaths(name, c, f)))
+	errs = append(errs, o.Binary.check("binary", f), o.checkEtcd(f, c), o.checkOwn(f), from.Locate(checkPaths(name, c, f)))
 	return c, errors.Join(errs...)
 }
 
@@ -279,8 +283,12 @@ func (o Options) checkIAM() error {
 		errs = append(errs, o.Binary.checkObject("binary"))
 		o.Binary = Download{}
 	}
-	if o.Binary != (Download{}) || o.Etcd != (Download{}) || o.EtcdVersion != "" || o.EtcdImage != "" || o.UserData != "" {
-		errs = append(errs, errors.New("iam only accepts --group, --region, --account and --config, and --binary-url with s3://"))
+	if strings.HasPrefix(o.OwnURL, "s3:") {
+		errs = append(errs, o.checkOwnURL())
+		o.Own, o.OwnURL = Own{}, ""
+	}
+	if hasOwn := !o.Own.IsEmpty() || o.OwnURL != ""; hasOwn || o.Binary != (Download{}) || o.Etcd != (Download{}) || o.EtcdVersion != "" || o.EtcdImage != "" || o.UserData != "" {
+		errs = append(errs, errors.New("iam only accepts --group, --region, --account and --config, and --binary-url and --own-url with s3://"))
 	}
 	for _, p := range []struct {
 		flag, value string

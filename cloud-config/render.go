@@ -68,7 +68,7 @@ func userData(f Format, o Options, c config.Config) ([]byte, error) {
 		return nil, fmt.Errorf("%s is not a format of user data", f)
 	}
 	if err == nil && len(out) > MaxUserData {
-		return nil, Error{fmt.Errorf("the user data has %d bytes with this configuration, but EC2 accepts at most %d", len(out), MaxUserData)}
+		return nil, Error{fmt.Errorf("the user data has %d bytes with this configuration, but EC2 accepts at most %d%s", len(out), MaxUserData, o.sizeRemedy(m))}
 	}
 	return out, err
 }

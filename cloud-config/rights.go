@@ -37,17 +37,18 @@ func (a arns) regionalARN(service, resource string) any {
 func optionalRights(o Options, c config.Config, a arns) []object {
 	return slices.Concat(backupRights(c, a), endpointRights(c.Endpoint, a), imageRights(c.Image, a),
 		secretRights("CertificateAuthority", c.Certificates.CA, c.Certificates.KMSKey, a),
-		secretRights("BackupKey", c.Backup.Encryption.KeyParameter, c.Certificates.KMSKey, a), binaryRights(o.Binary, a))
+		secretRights("BackupKey", c.Backup.Encryption.KeyParameter, c.Certificates.KMSKey, a),
+		downloadRights("ReadBinary", o.Binary.URL, a), downloadRights("ReadOwnPart", bundlePlace(o.OwnURL, "*"), a))
 }
 
-// binaryRights returns the IAM statement with which Ignition reads the agent's binary from S3.
-func binaryRights(d Download, a arns) []object {
-	location, ok := strings.CutPrefix(d.URL, "s3://")
+// downloadRights returns the IAM statement with which Ignition reads a URL, if that is in S3.
+func downloadRights(sid, url string, a arns) []object {
+	location, ok := strings.CutPrefix(url, "s3://")
 	if !ok {
 		return nil
 	}
 	return []object{{
-		{key: "Sid", value: "ReadBinary"},
+		{key: "Sid", value: sid},
 		{key: "Effect", value: "Allow"},
 		{key: "Action", value: "s3:GetObject"},
 		{key: "Resource", value: a.globalARN("s3", location)},

@@ -22,13 +22,14 @@ const maxConfig = cloudconfig.MaxUserData
 
 func (a *app) cloudConfigCommand() *cobra.Command {
 	var o cloudconfig.Options
+	var ownDir string
 	format := &choice{allowed: names(cloudconfig.Formats())}
 	userData := &choice{allowed: names(cloudconfig.UserDataFormats())}
 	cmd := &cobra.Command{
 		Use:   "cloud-config --format FORMAT",
 		Short: "Write user-data, an IAM policy, or a whole group for CloudFormation or Terraform",
 		Long: `Write the user-data, the IAM policy or the whole group for new instances. The output
-depends only on the flags and the file of --config, not on this machine.
+depends only on the flags and the files that they name, not on this machine.
 
 Formats:
   ignition        user-data for Flatcar Container Linux
@@ -53,6 +54,9 @@ needs none. Ignition does not support file:// URLs. Only Ignition supports s3://
 it reads with the role of the instance. Without --binary-url, the machines download the same
 release as this binary. The machines must then have the architecture of this binary.
 
+--own adds your own part of each machine. You can also merge the output into your user data
+instead. With cloud-init, make it the last part. 'quorumd docs own-files' shows both ways.
+
 For a new cluster, 'quorumd init' writes a complete deployment.`,
 		Example: `  quorumd cloud-config --format ignition --config quorumd.yaml \
     --binary-url https://example.com/quorumd --binary-sha256 "$(sha256sum <quorumd | cut -d' ' -f1)"
@@ -71,6 +75,8 @@ For a new cluster, 'quorumd init' writes a complete deployment.`,
 	flags.BoolVar(&o.Etcd.Present, "etcd-present", false, "cloud-init: do not download etcd, because the image has /opt/bin/etcd")
 	flags.StringVar(&o.EtcdVersion, "etcd-version", "", "Flatcar, Fedora CoreOS: version of etcd's image (default "+cloudconfig.DefaultEtcdVersion+")")
 	flags.StringVar(&o.EtcdImage, "etcd-image", "", "Flatcar, Fedora CoreOS: etcd's image as HOST/PATH[:TAG][@DIGEST], for example in a mirror (default "+cloudconfig.DefaultEtcdImage+")")
+	flags.StringVar(&ownDir, "own", "", "`directory` with your part of each machine: the Ignition file own.ign, agent.env, and files/ for /etc/quorumd")
+	flags.StringVar(&o.OwnURL, "own-url", "", "URL of a directory (s3, https or http) from which Ignition downloads that part, if it is large or secret")
 	flags.Var(userData, "user-data", "cloudformation, terraform: format of the user-data (default ignition)")
 	flags.StringVar(&o.Group, "group", "", "iam: name of the Auto Scaling group (required)")
 	flags.StringVar(&o.Region, "region", "", "iam: region of the group (default: any)")
@@ -79,12 +85,20 @@ For a new cluster, 'quorumd init' writes a complete deployment.`,
 		// Ignore the error, because it only means that the flag does not exist.
 		_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(c.allowed, cobra.ShellCompDirectiveNoFileComp))
 	}
-	cmd.RunE = func(*cobra.Command, []string) error {
+	cmd.RunE = func(*cobra.Command, []string) (err error) {
 		if format.value == "" {
 			return usageError{errors.New("--format is required: one of " + strings.Join(format.allowed, ", "))}
 		}
 		o.UserData = cloudconfig.Format(userData.value)
-		return a.cloudConfig(cloudconfig.Format(format.value), o)
+		if flags.Changed("own") {
+			if o.Own, err = a.readOwn(ownDir); err != nil {
+				return err
+			}
+		}
+		if err := a.cloudConfig(cloudconfig.Format(format.value), o); err != nil || format.value == string(cloudconfig.IAM) {
+			return err
+		}
+		return a.finishOwn(ownDir, o)
 	}
 	return cmd
 }

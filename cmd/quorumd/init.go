@@ -21,8 +21,7 @@ that deploy it.
 With --nodes, the cluster runs on your own machines, and init sends no request. The directory has
 a new CA, a script for a running Debian or Ubuntu, and Ignition files for Flatcar and Fedora
 CoreOS. Keep it secret, because these files contain the key of the CA. The cluster has TLS,
-backups, compaction, comparisons of the data and automatic defragmentation. Each machine also
-gets agent.env, for the credentials of an S3 server, and what you put below files/.
+backups, compaction, comparisons of the data and automatic defragmentation.
 
 With --vpc, the cluster runs in AWS. The directory has quorumd.yaml, the agent's binary, and a
 Terraform module or CloudFormation templates.
@@ -38,6 +37,8 @@ and the update servers of the system, for example through a NAT gateway. init re
 cannot work, and warns if it cannot be sure.
 
 In both cases, monitoring/ has the scrape jobs and the alerts for Prometheus, and a dashboard.
+Each node also gets what you add to the directory: your Ignition file own.ign, the agent's
+variables in agent.env, and files/ for /etc/quorumd. 'quorumd docs own-files' has examples.
 
 The agent's binary decides the architecture of the nodes, and init prints it. For arm64, run
 'GOARCH=arm64 make build', and add --binary bin/quorumd-linux-arm64. A cluster in AWS cannot
@@ -89,6 +90,7 @@ func (a *app) initCommand() *cobra.Command {
 	flags.IntVar(&d.Size, "size", 3, "number of members: 3, 5 or 7")
 	flags.StringVar(&d.InstanceType, "instance-type", "", "type of the instances (default: m7i.large, or m7g.large for arm64)")
 	flags.IntVar(&d.DiskGiB, "disk-size", 50, "GiB of each instance's encrypted gp3 volume")
+	flags.IntVar(&d.DataDiskGiB, "data-disk-size", 0, "GiB of a second such volume, which your own.ign formats and mounts (default: none)")
 	flags.BoolVar(&d.SessionManager, "session-manager", false, "let operators log in with Session Manager (default: on for flatcar)")
 	flags.StringVar(&d.KeyPair, "key-pair", "", "name of an EC2 key pair for SSH (required for fcos)")
 	flags.StringVar(&o.Binary, "binary", "", "file of the agent's binary, which the deployment uploads (default: this binary; on macOS, quorumd-linux-amd64 next to it)")
@@ -114,8 +116,7 @@ func (a *app) initCommand() *cobra.Command {
 }
 
 func (a *app) runInit(ctx context.Context, o deployment.Options) error {
-	say := func(format string, args ...any) { a.ui.say("%s", clean(fmt.Sprintf(format, args...))) }
-	err := deployment.Command{Out: a.ui.out, Say: say, SayWarningsOf: a.sayWarningsOf}.Run(ctx, o)
+	err := deployment.Command{Out: a.ui.out, Say: a.sayClean, SayWarningsOf: a.sayWarningsOf}.Run(ctx, o)
 	if errors.As(err, new(deployment.UsageError)) {
 		return usageError{err}
 	}

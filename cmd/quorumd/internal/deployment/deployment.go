@@ -87,6 +87,7 @@ func (c Command) create(ctx context.Context, o Options) error {
 	if err := createDirectory(o.Dir, 0o755, append(files, configFile(configuration))); err != nil {
 		return err
 	}
+	c.sayOwn(d, configuration)
 	c.sayEncryption(d, configuration, o.Dir)
 	return c.sayNextSteps(d, b, o.Dir)
 }
@@ -115,6 +116,9 @@ func (c Command) update(ctx context.Context, o Options) error {
 	if err != nil {
 		return UsageError{err}
 	}
+	if d.Own, err = c.ReadOwn(o.Dir); err != nil {
+		return err
+	}
 	var edited []cloudconfig.File
 	configuration, turnsOn := o.withEncryption(d, configuration)
 	if turnsOn {
@@ -134,6 +138,7 @@ func (c Command) update(ctx context.Context, o Options) error {
 	if warning != "" {
 		c.Say("%s", warning)
 	}
+	c.sayOwn(d, configuration)
 	c.sayEncryption(d, configuration, o.Dir)
 	switch isSame := d.BinarySHA256 == saved.BinarySHA256; {
 	case isSame && o.Binary != "":
@@ -150,6 +155,9 @@ func (c Command) update(ctx context.Context, o Options) error {
 // updateInAWS writes the templates again. It checks the account only for a flag that has changed.
 // edited has quorumd.yaml if this update turns on encryption.
 func (c Command) updateInAWS(ctx context.Context, dir string, saved, d cloudconfig.Deployment, configuration []byte, b agentBinary, edited []cloudconfig.File) error {
+	if file := filepath.Join(dir, cloudconfig.OwnFilesDir, cloudconfig.EnvironmentFile); exists(file) {
+		return mistake("%s is in the wrong place: move it to %s", file, filepath.Join(dir, cloudconfig.EnvironmentFile))
+	}
 	files, err := deploymentFiles(d, configuration, filepath.Join(dir, cloudconfig.ConfigFile), b)
 	if err != nil {
 		return err
@@ -174,6 +182,9 @@ func (c Command) updateInAWS(ctx context.Context, dir string, saved, d cloudconf
 	}
 	if files, err = c.withMonitoring(files, dir, d, configuration); err != nil {
 		return err
+	}
+	if file := filepath.Join(dir, cloudconfig.BundleFile); d.Own.IsEmpty() && exists(file) {
+		c.warn("the directory no longer has own.ign, agent.env or files/, so new instances get none of your files. If you want that, delete %s.", file)
 	}
 	c.warnOfBucketPolicy(dir, d)
 	return replaceFiles(dir, append(edited, files...))

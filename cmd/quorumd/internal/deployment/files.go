@@ -22,6 +22,8 @@ const deploymentFile = "init.json"
 type savedDeployment struct {
 	Version int `json:"version"`
 	cloudconfig.Deployment
+	// HasOwnPart reports whether the generated files have something of the operator's that an older release would drop.
+	HasOwnPart bool `json:"has_own_part,omitempty"`
 }
 
 // The versions of deploymentFile. A deployment in AWS without a module keeps the first, so that older releases read it.
@@ -29,11 +31,14 @@ const (
 	awsVersion      = 1
 	machinesVersion = 2
 	moduleVersion   = 3
+	ownPartVersion  = 4
 )
 
 // versionOf must increase when an older release would write wrong templates from the file.
-func versionOf(d cloudconfig.Deployment) int {
+func versionOf(d savedDeployment) int {
 	switch {
+	case d.HasOwnPart || d.DataDiskGiB > 0:
+		return ownPartVersion
 	case d.Module:
 		return moduleVersion
 	case d.Machines != nil:
@@ -57,12 +62,19 @@ func withOwnFiles(d cloudconfig.Deployment, b agentBinary, templates []cloudconf
 	if err != nil {
 		return nil, fmt.Errorf("write the templates: %w", err)
 	}
-	saved, err := json.MarshalIndent(savedDeployment{versionOf(d), d}, "", "  ")
+	s := savedDeployment{Deployment: d, HasOwnPart: d.Own.Ignition != nil || d.OwnURL() != ""}
+	s.Version = versionOf(s)
+	saved, err := json.MarshalIndent(s, "", "  ")
 	files := []cloudconfig.File{{Name: deploymentFile, Mode: 0o644, Content: append(saved, '\n')}}
 	if b.content != nil {
 		files = append(files, cloudconfig.File{Name: cloudconfig.BinaryFile, Mode: 0o755, Content: b.content})
 	}
 	return append(files, templates...), err
+}
+
+func exists(file string) bool {
+	_, err := os.Lstat(file)
+	return err == nil
 }
 
 func checkNewDirectory(dir string) error {
@@ -124,9 +136,9 @@ func readDirectory(dir string) (cloudconfig.Deployment, []byte, error) {
 	if err := json.Unmarshal(smallfile.UTF8(data), &saved); err != nil {
 		return saved.Deployment, nil, fmt.Errorf("read %s: %w", file, err)
 	}
-	switch want := versionOf(saved.Deployment); {
-	case saved.Version > moduleVersion:
-		return saved.Deployment, nil, fmt.Errorf("%s has version %d, but this quorumd reads only versions up to %d: use the release that has written it", file, saved.Version, moduleVersion)
+	switch want := versionOf(saved); {
+	case saved.Version > ownPartVersion:
+		return saved.Deployment, nil, fmt.Errorf("%s has version %d, but this quorumd reads only versions up to %d: use the release that has written it", file, saved.Version, ownPartVersion)
 	case saved.Version != want:
 		return saved.Deployment, nil, fmt.Errorf("%s has version %d, but its content needs version %d: restore the file that init has written", file, saved.Version, want)
 	}

@@ -98,9 +98,7 @@ func (c Command) updateOnMachines(ctx context.Context, dir string, saved, d clou
 	if in.CA, err = issuer.File(filepath.Join(dir, cloudconfig.CAFile)).Load(ctx, time.Now()); err != nil {
 		return mistake("%w; an update creates no CA, and each member has a copy in /etc/quorumd/ca.pem", err)
 	}
-	if in.Own, err = readOwnFiles(dir); err != nil {
-		return UsageError{err}
-	}
+	in.Own = d.Own.Files
 	if len(edited) > 0 {
 		key, err := addBackupKey(&in)
 		if err != nil {

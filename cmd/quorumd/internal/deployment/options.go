@@ -59,6 +59,8 @@ func (o Options) applyTo(d cloudconfig.Deployment) (cloudconfig.Deployment, erro
 			d.InstanceType = g.InstanceType
 		case "disk-size":
 			d.DiskGiB = g.DiskGiB
+		case "data-disk-size":
+			d.DataDiskGiB = g.DataDiskGiB
 		case "session-manager":
 			d.SessionManager = g.SessionManager
 		case "key-pair":

@@ -5,51 +5,113 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
-	"github.com/quorumd/quorumd/agent/smallfile"
+	"github.com/quorumd/quorumd/agent/foreign"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 )
 
-// readOwnFiles reads the files that an operator has added for all machines. The directory of an earlier
-// release has none. It skips hidden files, and the copies that editors leave.
-func readOwnFiles(dir string) (all []cloudconfig.File, err error) {
-	add := func(name, file string) error {
-		info, err := os.Stat(file)
-		if err != nil {
-			return err
+// ReadOwn reads what an operator has put into a directory for all nodes, and warns of what it leaves out.
+// It uses only Say.
+func (c Command) ReadOwn(dir string) (own cloudconfig.Own, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		var files []cloudconfig.File
+		var failed error
+		switch e.Name() {
+		case cloudconfig.OwnIgnitionFile:
+			own.Ignition, failed = foreign.Read(filepath.Join(dir, e.Name()))
+		case cloudconfig.EnvironmentFile:
+			files, failed = appendFile(nil, dir, e.Name())
+		case cloudconfig.OwnFilesDir:
+			files, failed = c.readTree(filepath.Join(dir, e.Name()))
+		default:
+			c.warnIfMisplaced(dir, e.Name())
 		}
-		content, err := smallfile.Read(file, smallfile.MaxText)
-		all = append(all, cloudconfig.File{Name: name, Mode: info.Mode().Perm(), Content: content})
-		return err
-	}
-	exists := func(file string) bool { // a broken link must be an error
-		_, err := os.Lstat(file)
-		return !errors.Is(err, fs.ErrNotExist)
-	}
-	if file := filepath.Join(dir, cloudconfig.EnvironmentFile); exists(file) {
-		err = add(cloudconfig.EnvironmentFile, file)
-	}
-	if root := filepath.Join(dir, cloudconfig.OwnFilesDir); err == nil && exists(root) {
-		err = fs.WalkDir(os.DirFS(root), ".", func(name string, e fs.DirEntry, err error) error {
-			switch {
-			case err != nil:
-				return fmt.Errorf("%s: %w", root, err)
-			case name != "." && isLeftover(e.Name()) && e.IsDir():
-				return fs.SkipDir
-			case isLeftover(e.Name()) || e.IsDir():
-				return nil
-			}
-			return add(name, filepath.Join(root, name))
-		})
+		own.Files, err = append(own.Files, files...), errors.Join(err, failed)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the files for the machines: %w", err)
+		return own, mistake("read the files for the machines: %w", err)
 	}
-	return all, nil
+	return own, nil
+}
+
+func appendFile(all []cloudconfig.File, dir, name string) ([]cloudconfig.File, error) {
+	info, err := os.Stat(filepath.Join(dir, name))
+	if err != nil {
+		return nil, err
+	}
+	content, err := foreign.Read(filepath.Join(dir, name))
+	return append(all, cloudconfig.File{Name: name, Mode: info.Mode().Perm(), Content: content}), err
+}
+
+// readTree skips hidden files, and the copies that editors leave. The templates for AWS skip the same names.
+func (c Command) readTree(root string) (all []cloudconfig.File, err error) {
+	err = fs.WalkDir(os.DirFS(root), ".", func(name string, e fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return fmt.Errorf("%s: %w", root, err)
+		case name != "." && isLeftover(e.Name()):
+			c.Say("The nodes do not get %s, because its name begins with a dot or ends with ~.", filepath.Join(root, name))
+			if e.IsDir() {
+				return fs.SkipDir
+			}
+		case !e.IsDir():
+			all, err = appendFile(all, root, name)
+		}
+		return err
+	})
+	return all, err
 }
 
 func isLeftover(name string) bool {
 	return strings.HasPrefix(name, ".") || strings.HasSuffix(name, "~")
+}
+
+// warnIfMisplaced names an entry of the directory that seems to be meant for the nodes. Next to the operator's
+// Ignition file, other such files are probably its sources.
+func (c Command) warnIfMisplaced(dir, name string) {
+	file, target := filepath.Join(dir, name), filepath.Join(dir, cloudconfig.OwnIgnitionFile)
+	info, err := os.Stat(file)
+	if err != nil || slices.Contains([]string{cloudconfig.BundleFile, cloudconfig.FlatcarFile, cloudconfig.FCOSFile}, name) {
+		return
+	}
+	isForIgnition := slices.Contains([]string{".ign", ".bu", ".butane"}, path.Ext(name))
+	switch translated, missing := os.Stat(target); {
+	case strings.HasSuffix(name, "-reboot.d"):
+		c.warn("the nodes do not get %s: move it to %s.", file, filepath.Join(dir, cloudconfig.OwnFilesDir, name))
+	case isForIgnition && missing != nil:
+		c.warn("the nodes do not get %s: they get only %s, which butane can write (docs/own-files.md).", file, target)
+	case isForIgnition && info.ModTime().After(translated.ModTime()):
+		c.warn("%s is newer than %s, and the nodes get only the second one: if you have changed it, run butane again.", file, target)
+	}
+}
+
+// sayOwn says what the nodes get of the operator's part.
+func (c Command) sayOwn(d cloudconfig.Deployment, configuration []byte) {
+	if d.Machines == nil { // see updateOnMachines
+		for _, w := range append(d.Own.Warnings(), d.VolumeWarnings(configuration)...) {
+			c.warn("%s.", w)
+		}
+	}
+	var names []string
+	if d.Own.Ignition != nil {
+		names = append(names, cloudconfig.OwnIgnitionFile)
+	}
+	for _, f := range d.Own.Files {
+		names = append(names, "/etc/quorumd/"+f.Name)
+	}
+	if d.OwnURL() != "" {
+		c.Say("Each new instance downloads your part from the bucket: %s. A change of it replaces the members, one at a time.", strings.Join(names, ", "))
+	} else if d.Own.Ignition != nil {
+		c.Say("%s is in %s and %s, so only a new machine gets it. %s does not apply it.", cloudconfig.OwnIgnitionFile, cloudconfig.FlatcarFile, cloudconfig.FCOSFile, cloudconfig.ScriptFile)
+	}
+}
+
+// WriteBundle writes the file that the machines download to the directory of the operator's part. It returns its path.
+func WriteBundle(dir string, b cloudconfig.Bundle) (string, error) {
+	return filepath.Join(dir, cloudconfig.BundleFile), replaceFiles(dir, []cloudconfig.File{b.File()})
 }

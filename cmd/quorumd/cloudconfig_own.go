@@ -1,0 +1,51 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/shell"
+	cloudconfig "github.com/quorumd/quorumd/cloud-config"
+	"github.com/quorumd/quorumd/cmd/quorumd/internal/deployment"
+)
+
+// sayClean prints a line that can contain text from a file.
+func (a *app) sayClean(format string, args ...any) {
+	a.ui.say("%s", clean(fmt.Sprintf(format, args...)))
+}
+
+// readOwn reads the directory of --own.
+func (a *app) readOwn(dir string) (cloudconfig.Own, error) {
+	own, err := deployment.Command{Say: a.sayClean}.ReadOwn(dir)
+	if err == nil && own.IsEmpty() {
+		err = fmt.Errorf("%s has nothing for the machines", dir)
+	}
+	if err != nil {
+		return own, usageError{fmt.Errorf("%w; --own needs a directory with %s, %s or %s/", err, cloudconfig.OwnIgnitionFile, cloudconfig.EnvironmentFile, cloudconfig.OwnFilesDir)}
+	}
+	return own, nil
+}
+
+// finishOwn prints the warnings about a valid part. With --own-url, it writes the file to upload.
+func (a *app) finishOwn(dir string, o cloudconfig.Options) error {
+	for _, w := range o.Own.Warnings() {
+		a.sayClean("Warning: %s.", w)
+	}
+	if o.OwnURL == "" {
+		return nil
+	}
+	bundle, err := o.Own.Bundle()
+	if err != nil {
+		return err
+	}
+	file, err := deployment.WriteBundle(dir, bundle)
+	if err != nil {
+		return fmt.Errorf("write %s: %w", file, err)
+	}
+	if place := bundle.In(o.OwnURL); strings.HasPrefix(place, "s3:") {
+		a.sayClean("Before a machine boots, upload your part: %s", shell.Command("aws s3 cp", file, place))
+	} else {
+		a.sayClean("Before a machine boots, serve %s at %s", file, place)
+	}
+	return nil
+}
