@@ -234,6 +234,7 @@ systems-check: etcds
 	test/world/systemdlab/prepare.sh --full
 	@test/world/iam/prepare.sh || test $$? = 3
 	@test/ignition/build.sh >/dev/null
+	@test/ignition/butane.sh >/dev/null
 	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 120m -v $(or $(only),-run '^TestSystems') ./test/e2e $(FLAGS)
 
 # Runs real clients with the settings of docs/clients.md. STAGES selects some of the changes of the

@@ -58,6 +58,7 @@
 //	test/kit/awswords           finds words about AWS, which the platform static must not show
 //	test/kit/plaintext          searches stored files for a text, also in compressed data
 //	test/kit/ownmounts          runs a test in a mount namespace of its own
+//	test/kit/ownpart            translates the manual's examples of an operator's own files
 //	test/kit/ports              reserves addresses and ports
 //	test/kit/testca             creates certificates
 //	test/kit/authtoken          sends requests to etcd with a given token

@@ -3,15 +3,18 @@
 package e2e
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/quorumd/quorumd/test/kit/ownpart"
 	"github.com/quorumd/quorumd/test/world/distros"
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // TestSystemsCloudInit boots one host with the real cloud-init. The certificates are below
 // /etc/etcd. The system lacks this directory, and the agent cannot create it in its sandbox.
+// The user data is between two parts of an operator.
 func TestSystemsCloudInit(t *testing.T) {
 	var bin binaries
 	f := newIssued(t, Config{
@@ -21,7 +24,7 @@ func TestSystemsCloudInit(t *testing.T) {
 			bin = f.bin
 			data, err := f.userData()
 			f.must(err)
-			return data
+			return multipartOf(operatorPart("before"), string(data), operatorPart("after")+ownpart.Example(t, "merge_how"))
 		},
 		Provision: func(h *systemdlab.Host) error {
 			h.Bind(bin.quorumd, "/srv/quorumd")
@@ -37,6 +40,22 @@ func TestSystemsCloudInit(t *testing.T) {
 		t.Errorf("cloud-init has not read the user data from instance metadata:\n%s", out)
 	}
 	f.exec(ctx, h, "test", "-s", "/etc/etcd/tls/server.pem")
+	if got := f.exec(ctx, h, "cat", "/etc/before", "/etc/after"); got != "agent: disabled\nagent: enabled" {
+		t.Errorf("the operator's parts have written %q, want one command before quorumd's, and one after them", got)
+	}
 	f.reboot(ctx, h)
 	f.Settle(ctx)
+}
+
+// operatorPart writes the file /etc/NAME. Its command adds whether quorumd's commands have run.
+func operatorPart(name string) string {
+	return fmt.Sprintf("#cloud-config\nwrite_files: [{path: /etc/%[1]s, content: 'agent: '}]\nruncmd: ['systemctl is-enabled quorumd >>/etc/%[1]s']\n", name)
+}
+
+func multipartOf(parts ...string) []byte {
+	text := "Content-Type: multipart/mixed; boundary=PART\nMIME-Version: 1.0\n"
+	for _, part := range parts {
+		text += "\n--PART\nContent-Type: text/cloud-config\n\n" + part
+	}
+	return []byte(text + "\n--PART--\n")
 }

@@ -8,6 +8,7 @@ cd "$(dirname "$0")"
 tools=$(../world/moto/prepare.sh terraform terraform=1.15.5 terraform-provider-aws=6.46.0 awscli=2.36.47) || exit $(($? == 3 ? 0 : 1))
 trivy=$(../tools/conda.sh trivy trivy=0.70.0)/bin/trivy
 ../world/iam/prepare.sh || [ $? = 3 ]
+../ignition/butane.sh >/dev/null
 # The namespace has no network, so build the release whose directory a test updates here.
 go test -tags grpcnotrace,faults -count=1 -timeout 30m -run '^TestPrograms$/636d9e95' ../releases >&2
 isolate="unshare --net"

@@ -43,6 +43,11 @@ func Ignition(ctx context.Context, progress io.Writer) (path string, err error) 
 	return runBuild(ctx, progress, "test/ignition/build.sh")
 }
 
+// Butane returns the path of the program butane, which it builds if necessary.
+func Butane(ctx context.Context, progress io.Writer) (path string, err error) {
+	return runBuild(ctx, progress, "test/ignition/butane.sh")
+}
+
 // runBuild runs a script of the checkout, and returns the path that it prints.
 func runBuild(ctx context.Context, progress io.Writer, name string, args ...string) (string, error) {
 	root, err := Root()

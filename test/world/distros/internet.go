@@ -43,6 +43,10 @@ type Internet struct {
 	ca      *testca.CA
 	apis    []string // the names of the emulated AWS
 	etcdctl string
+
+	place       systemdlab.Place
+	server      *http.Server
+	behindProxy bool
 }
 
 // NewInternet starts the server, which ends with the lab. The directory etcd contains the programs
@@ -89,6 +93,7 @@ func NewInternet(ctx context.Context, l *systemdlab.Lab, addr netip.Addr, cloud 
 			}
 		}),
 	}
+	in.place, in.server = place, server
 	// Serve returns when the lab closes the listener.
 	go func() { _ = server.Serve(tls.NewListener(ln, &tls.Config{GetCertificate: in.certificate})) }()
 	return in, nil
@@ -114,7 +119,7 @@ func (in *Internet) serveFile(w http.ResponseWriter, r *http.Request) {
 
 func (in *Internet) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	ca := in.ca
-	if hello.ServerName == PrivateS3 {
+	if hello.ServerName == PrivateS3 || in.behindProxy {
 		ca = in.PrivateCA
 	}
 	cert, key, err := ca.Issue(testca.Leaf{Name: "server", DNS: []string{hello.ServerName}})
@@ -132,6 +137,9 @@ func (in *Internet) connect(h *systemdlab.Host) error {
 		return err
 	}
 	names := slices.Concat(in.apis, registries, fileServers, in.S3.names())
+	if in.behindProxy {
+		names = []string{proxyName}
+	}
 	hosts = append(hosts, in.addr.String()+" "+strings.Join(names, " ")+"\n"...)
 	return errors.Join(
 		h.WriteFile("/etc/hosts", hosts, 0o644),

@@ -58,16 +58,19 @@ func (s *System) Boot(ctx context.Context, h *systemdlab.Host, in *Internet) err
 	if err := in.connect(h); err != nil {
 		return err
 	}
-	if s == Flatcar {
-		wrapper, err := buildWrapper()
-		if err != nil {
-			return err
-		}
+	// Debian's Ignition is older than that of both systems, and asks for a bucket's region without the proxy.
+	if s == Flatcar || in.behindProxy {
 		ignition, err := buildIgnition()
 		if err != nil {
 			return err
 		}
 		h.Bind(ignition, "/usr/sbin/ignition")
+	}
+	if s == Flatcar {
+		wrapper, err := buildWrapper()
+		if err != nil {
+			return err
+		}
 		h.Bind(wrapper, "/usr/lib/flatcar/etcd-wrapper")
 		h.Bind(in.etcdctl, "/usr/bin/etcdctl")
 		if err := MountEtcNoexec(h); err != nil {
