@@ -48,7 +48,7 @@ var vitalGauges = []vitalGauge{
 	newVitalGauge("etcd_accepts_connections", "1 if etcd has responded on the agent's last new connection, 0 if it responds only in other ways.",
 		func(v model.Vitals) (float64, bool) { return boolValue(v.Accepts.Value), v.Accepts.Known }),
 	newVitalGauge("etcd_frozen_seconds", "How long a signal or the freezer has stopped etcd's process; 0 while it runs.",
-		func(v model.Vitals) (float64, bool) { return v.Process.FrozenFor.Seconds(), true }),
+		func(v model.Vitals) (float64, bool) { return v.Process.FrozenFor.Seconds(), !v.Process.FrozenUnknown }),
 	newVitalGauge("etcd_throttled_ratio", "Share of the last minute in which a CPU quota has stopped etcd.",
 		func(v model.Vitals) (float64, bool) { return v.Process.Throttled.Value, v.Process.Throttled.Known }),
 	newVitalGauge("etcd_memory_wait_ratio", "Share of the last minute in which etcd has waited for memory.",

@@ -41,6 +41,8 @@
 //	               a full disk of a running member
 //	TestTroubles   disks that are slow, hung, read-only or full; a taken port, wrong permissions, closed
 //	               ports, a changed setting and a missing user: all nodes name the cause
+//	TestEtcdBelowScript
+//	               a frozen etcd that is not the main process of its unit
 //	TestDefrag     a defragmentation in the agent's sandbox and for etcd's user; next to a unit that
 //	               needs etcd; on a disk without room
 //	TestLogLeavesReserve, TestSnapshotsLeaveReserve

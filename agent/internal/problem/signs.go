@@ -40,14 +40,14 @@ var (
 	addMemory     = stepsIn("Give {node} more memory, or stop other programs there", "OutOfMemory")
 	KilledAtLimit = OutOfMemory.or(OutOfMemory.Cause, raiseMemory)
 	ShortAtLimit  = MemoryShort.or(MemoryShort.Cause, raiseMemory)
-	raiseMemory   = stepsIn("Raise MemoryMax= and MemoryHigh= of etcd's unit on {node}", "OutOfMemory").withOwner(stepsIn("Raise etcd's limit of memory on {node}", "OutOfMemory"))
+	raiseMemory   = stepsIn("Raise MemoryMax= and MemoryHigh= of etcd's unit on {node}, or the limit of its slice or container", "OutOfMemory").withOwner(stepsIn("Raise etcd's limit of memory on {node}", "OutOfMemory"))
 
 	CPUStarved = warning("CPUStarved", Lasting, starved, "etcd on {node} gets too little CPU time, because the processors are busy",
 		stepsIn("Stop other programs that use the processors of {node}, or give it more", "CPUStarved")).
 		explained("A CPU quota stops etcd for a quarter of the time, or etcd waits much longer for a processor than the other members do.", "Run `systemctl show -p CPUQuotaPerSecUSec etcd-member` on that node, and raise a quota that is set. Otherwise look for other programs with `top` (docs/runbook.md, etcd lacks memory or processor time).").
 		withOwner("Raise a limit that etcd's owner sets for the processors: with kubeadm, `resources` in `etcd.yaml`. Otherwise look for other programs with `top` (docs/runbook.md, etcd lacks memory or processor time).")
 	CPUThrottled = CPUStarved.or("etcd on {node} gets too little CPU time, because a CPU quota throttles it",
-		stepsIn("Raise or remove CPUQuota= of etcd's unit on {node}", "CPUStarved").withOwner(stepsIn("Raise or remove etcd's limit of CPU time on {node}", "CPUStarved")))
+		stepsIn("Raise or remove CPUQuota= of etcd's unit on {node}, or the quota of its slice or container", "CPUStarved").withOwner(stepsIn("Raise or remove etcd's limit of CPU time on {node}", "CPUStarved")))
 
 	FilesDamaged = situation("FilesDamaged", "EtcdFailing", noStart, "etcd on {node} fails, because its files are damaged",
 		decide("Check the disk of {node}. Then archive the damaged files, and join again. Run on {node}", rejoin))

@@ -1,6 +1,7 @@
 package sampler
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,20 +9,22 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/internal/vitals"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
 // controlGroups has the directories of the control groups of etcd's process. Each is empty if it is unknown.
 type controlGroups struct {
-	// unified is the group of version 2. The others exist only on a machine that still uses version 1.
-	unified, cpu, freezer string
-	memoryLimit           int64
+	// unified is the group of version 2. freezer exists only on a machine that still uses version 1.
+	unified, freezer string
+	// cpu has the groups that can throttle etcd, of either version.
+	cpu    []string
+	memory memoryLimits
 }
 
-// findGroups ignores each group that also contains the agent, because its values are not those of etcd.
+// findGroups ignores a hierarchy in which etcd is in the agent's own group, because its values are not those of etcd.
 func findGroups(root, proc string) (g controlGroups) {
-	mounts, memory := filepath.Join(root, "sys/fs/cgroup"), ""
+	var unified, cpu, memory lineage
+	mounts := filepath.Join(root, "sys/fs/cgroup")
 	own := strings.Split(readText(filepath.Join(root, "proc/self/cgroup")), "\n")
 	_, notHybrid := os.Stat(filepath.Join(mounts, "unified"))
 	for line := range strings.SplitSeq(readText(filepath.Join(proc, "cgroup")), "\n") {
@@ -29,42 +32,47 @@ func findGroups(root, proc string) (g controlGroups) {
 		if len(f) < 3 || slices.Contains(own, line) {
 			continue
 		}
-		switch dir := filepath.Join(mounts, f[1], f[2]); {
+		switch groups := lineageOf(filepath.Join(mounts, f[1]), f[2]); {
 		case f[1] == "" && notHybrid == nil:
-			g.unified = filepath.Join(mounts, "unified", f[2])
+			unified = lineageOf(filepath.Join(mounts, "unified"), f[2])
 		case f[1] == "":
-			g.unified = dir
+			unified = groups
 		case slices.Contains(strings.Split(f[1], ","), "cpu"):
-			g.cpu = dir
+			cpu = groups
 		case f[1] == "freezer":
-			g.freezer = dir
+			g.freezer = groups.own()
 		case f[1] == "memory":
-			memory = dir
+			memory = groups
 		}
 	}
-	const noLimit = 1 << 62 // version 1 has a huge number in place of "max"
-	for _, text := range []string{readIn(g.unified, "memory.high"), readIn(g.unified, "memory.max"), readIn(memory, "memory.limit_in_bytes")} {
-		n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
-		if isLower := g.memoryLimit == 0 || n < g.memoryLimit; err == nil && n < noLimit && isLower {
-			g.memoryLimit = n
-		}
+	g.unified, g.cpu = unified.own(), cpu.withQuota("cpu.cfs_quota_us")
+	if g.cpu == nil {
+		g.cpu = unified.withQuota("cpu.max")
 	}
+	g.memory.read(unified, "memory.high")
+	g.memory.read(unified, "memory.max")
+	g.memory.read(memory, "memory.limit_in_bytes")
 	return g
 }
 
-func (g controlGroups) signs() vitals.Process {
-	p := vitals.Process{
-		Throttled:   totalTime(readIn(g.cpu, "cpu.stat"), "throttled_time ", time.Nanosecond),
-		CPUWait:     totalTime(readIn(g.unified, "cpu.pressure"), "total=", time.Microsecond),
-		MemoryWait:  totalTime(readIn(g.unified, "memory.pressure"), "total=", time.Microsecond),
-		MemoryLimit: g.memoryLimit,
+// throttled returns for how long the quota of each group has stopped it. A group does not count a quota above it.
+func (g controlGroups) throttled() map[string]time.Duration {
+	totals := map[string]time.Duration{}
+	for _, group := range g.cpu {
+		stat := readIn(group, "cpu.stat")
+		if t := cmp.Or(totalTime(stat, "throttled_usec ", time.Microsecond), totalTime(stat, "throttled_time ", time.Nanosecond)); t.Known {
+			totals[group] = t.Value
+		}
 	}
-	if g.cpu == "" {
-		p.Throttled = totalTime(readIn(g.unified, "cpu.stat"), "throttled_usec ", time.Microsecond)
-	}
-	return p
+	return totals
 }
 
+// waited returns the total of a file such as cpu.pressure. It includes the waits that a limit above the group causes.
+func (g controlGroups) waited(file string) model.Sign[time.Duration] {
+	return totalTime(readIn(g.unified, file), "total=", time.Microsecond)
+}
+
+// frozen also reports true if a group above etcd's own is frozen.
 func (g controlGroups) frozen() bool {
 	return wordAfter(readIn(g.unified, "cgroup.events"), "frozen ") == "1" || readIn(g.freezer, "freezer.state") == "FROZEN\n"
 }

@@ -12,8 +12,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// processReader reads what the kernel shows about the main process of etcd's unit. If that process only starts
-// a container, the results say nothing bad about etcd.
+// processReader reads what the kernel shows about etcd's process.
 type processReader struct {
 	root     string // of /proc and /sys; empty except in tests
 	pid      int
@@ -21,11 +20,12 @@ type processReader struct {
 	groupsAt time.Time
 	// held has the threads that waited in the kernel at the last sample, by id.
 	held map[string]heldThread
-	// lastLimit is the memory limit of the last process that was seen alive.
-	lastLimit int64
+	// limits are those of the last process that was seen alive.
+	limits     memoryLimits
+	throttling throttling
 }
 
-// groupsEvery is how often the agent looks for a new control group or memory limit while etcd serves.
+// groupsEvery is how often the agent looks for a new control group or limit while etcd serves.
 const groupsEvery = 30 * time.Second
 
 // heldThread is a thread that has not run since a time. switches is the kernel's count of its waits.
@@ -34,30 +34,37 @@ type heldThread struct {
 	since    time.Time
 }
 
-// add adds the signs of a process. It looks for a stopped process or thread only while etcd does not serve.
+// add adds the signs of a process, and reports whether it exists. It looks for a stopped process or thread only
+// while etcd does not serve.
 //
 // Without a process, it adds the memory limit of the last one, which can have killed it. exitLimit is that of the
-// unit at the last exit. It comes first, because a lower limit can kill etcd before the next sample.
-func (r *processReader) add(s *vitals.Sample, pid int, serves bool, exitLimit int64) {
+// unit at the last exit. It replaces the one that was read, because a lower limit can kill etcd before the next sample.
+func (r *processReader) add(s *vitals.Sample, pid int, serves bool, exitLimit int64) (exists bool) {
 	if pid != r.pid {
-		*r = processReader{root: r.root, pid: pid, lastLimit: r.lastLimit}
+		*r = processReader{root: r.root, pid: pid, limits: r.limits}
 	}
 	root := cmp.Or(r.root, "/")
 	proc := filepath.Join(root, "proc", strconv.Itoa(pid))
 	if pid != 0 && (!serves || time.Since(r.groupsAt) > groupsEvery) {
 		r.groups, r.groupsAt = findGroups(root, proc), time.Now()
 	}
-	if _, err := os.Stat(proc); err != nil { // the unit can still name a process that has ended
-		s.Process.MemoryLimit = cmp.Or(exitLimit, r.lastLimit)
-		return
+	if _, err := os.Stat(proc); err != nil {
+		s.Process.MemoryLimit = lower(cmp.Or(exitLimit, r.limits.service), r.limits.other)
+		return false
 	}
-	s.Process, r.lastLimit = r.groups.signs(), r.groups.memoryLimit
+	r.limits = r.groups.memory
+	s.Process = vitals.Process{
+		Throttled:   r.throttling.add(r.groups.throttled()),
+		CPUWait:     r.groups.waited("cpu.pressure"),
+		MemoryWait:  r.groups.waited("memory.pressure"),
+		MemoryLimit: lower(r.limits.service, r.limits.other),
+	}
 	if !s.Files.Known {
 		s.Files = openFiles(proc) // at its limit, etcd cannot serve its metrics
 	}
 	if serves {
 		r.held = nil
-		return
+		return true
 	}
 	stopped := wordAfter(readText(filepath.Join(proc, "status")), "State:") == "T"
 	s.Process.Frozen = stopped || r.groups.frozen()
@@ -65,6 +72,7 @@ func (r *processReader) add(s *vitals.Sample, pid int, serves bool, exitLimit in
 	if s.Etcd.Known { // the other threads run, so this one waits for a file
 		s.HungFor = max(s.HungFor, held)
 	}
+	return true
 }
 
 // longestHeld returns the longest time for which a thread has been held in the kernel, by a device or by a

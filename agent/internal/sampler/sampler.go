@@ -31,6 +31,7 @@ type Sampler struct {
 	Client *etcd.Client
 	Unit   *etcdunit.Unit
 
+	holder  holderFinder
 	process processReader
 	exits   exitReader
 	ports   portChecker
@@ -53,11 +54,26 @@ func (r *Sampler) Sample(ctx context.Context, v *model.View) vitals.Sample {
 	pid, serves := v.Unit.Value.MainPID, v.LocalHealth.Known() && v.LocalHealth.Value.Serves
 	r.addDisk(ctx, &s, pid, serves)
 	exits := r.Unit.Exits()
-	r.process.add(&s, pid, serves, exits.State.MemoryLimit)
+	r.addProcess(&s, v.Unit.Value, serves, exits.State.MemoryLimit)
 	r.addAccepts(ctx, &s, v)
 	r.ports.add(ctx, &s, v)
 	r.exits.add(ctx, &s, r.Unit.Config.Unit, exits)
 	return s
+}
+
+// addProcess never measures the main process of a unit in place of etcd, because that would look healthy.
+func (r *Sampler) addProcess(s *vitals.Sample, unit model.Unit, serves bool, exitLimit int64) {
+	var pid int
+	switch dir := r.dirs.found.Data; {
+	case unit.Load == model.NoUnit:
+		pid = unit.MainPID // already the holder of the lock
+	case dir != "" && !unit.Down():
+		pid = r.holder.of(serves, func() int { return datadir.Holder(dir) })
+	}
+	if exists := r.process.add(s, pid, serves, exitLimit); !exists {
+		r.holder.forget()
+		s.Process.FrozenUnknown = !serves && !unit.Down()
+	}
 }
 
 func (r *Sampler) addDisk(ctx context.Context, s *vitals.Sample, pid int, serves bool) {

@@ -3,6 +3,7 @@ package sampler
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -89,8 +90,12 @@ func TestProcessSigns(t *testing.T) {
 		"nothing to read":       {},
 	} {
 		r := processReader{root: t.TempDir()}
-		writeBelow(t, r.root, tt.files)
 		var s vitals.Sample
+		for name, text := range tt.files {
+			writeBelow(t, r.root, map[string]string{name: strings.ReplaceAll(text, "5000", "0")}) // before the quota has stopped etcd
+		}
+		r.add(&s, 7, false, 0)
+		writeBelow(t, r.root, tt.files)
 		if r.add(&s, 7, false, 0); s.Process != tt.want {
 			t.Errorf("%s: got %+v, want %+v", name, s.Process, tt.want)
 		}

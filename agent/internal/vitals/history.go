@@ -34,11 +34,12 @@ func (h *History) Add(s Sample) model.Vitals {
 	}
 	v.RefusesFor = h.refuses.add(s.At, v.Accepts.Known && !v.Accepts.Value)
 	v.Process = model.ProcessSigns{
-		FrozenFor:   h.frozen.add(s.At, s.Process.Frozen),
-		Throttled:   h.throttled.add(s.At, s.Process.Throttled),
-		CPUWait:     h.cpuWait.add(s.At, s.Process.CPUWait),
-		MemoryWait:  h.memoryWait.add(s.At, s.Process.MemoryWait),
-		MemoryLimit: s.Process.MemoryLimit,
+		FrozenFor:     h.frozen.add(s.At, s.Process.Frozen),
+		FrozenUnknown: s.Process.FrozenUnknown,
+		Throttled:     h.throttled.add(s.At, s.Process.Throttled),
+		CPUWait:       h.cpuWait.add(s.At, s.Process.CPUWait),
+		MemoryWait:    h.memoryWait.add(s.At, s.Process.MemoryWait),
+		MemoryLimit:   s.Process.MemoryLimit,
 	}
 	h.last = s
 	return v

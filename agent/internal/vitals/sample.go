@@ -73,7 +73,7 @@ type Database struct {
 
 // Process is what the kernel shows about etcd's process. The times are totals.
 type Process struct {
-	Frozen                         bool
+	Frozen, FrozenUnknown          bool
 	Throttled, CPUWait, MemoryWait model.Sign[time.Duration]
 	MemoryLimit                    int64
 }
