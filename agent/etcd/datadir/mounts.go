@@ -103,14 +103,6 @@ type mount struct{ parent, device, root, point string }
 // mountTable has the mounts of this process's namespace, by mount id.
 type mountTable map[string]mount
 
-func readMountTable() (mountTable, error) {
-	text, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		return nil, fmt.Errorf("read mounts: %w", err)
-	}
-	return parseMountTable(string(text)), nil
-}
-
 // unescape reverses how the kernel writes paths in mountinfo, see proc_pid_mountinfo(5).
 var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 

@@ -126,3 +126,19 @@ func watchEnded(buf []byte) bool {
 	}
 	return false
 }
+
+// MountWatch notices mounts and unmounts in this process's namespace. It keeps a file open from its first use.
+type MountWatch struct{ file []unix.PollFd }
+
+// MayHaveChanged is false only if the kernel has seen no such change since the last call.
+func (w *MountWatch) MayHaveChanged() bool {
+	if w.file == nil {
+		// Not os.Open, because Go's own poller would consume the events.
+		if fd, err := unix.Open("/proc/self/mountinfo", unix.O_RDONLY|unix.O_CLOEXEC, 0); err == nil {
+			w.file = []unix.PollFd{{Fd: int32(fd), Events: unix.POLLPRI}}
+		}
+		return true
+	}
+	n, err := unix.Poll(w.file, 0)
+	return err != nil || n > 0
+}

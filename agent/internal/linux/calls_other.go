@@ -25,3 +25,7 @@ func Unacknowledged(int) (int, error)                  { return 0, errOtherSyste
 func DelayAcks(int) error                              { return errOtherSystem }
 func PacketsOf(int) (Packets, error)                   { return Packets{}, errOtherSystem }
 func WatchDir(string) (<-chan struct{}, func(), error) { return nil, func() {}, errOtherSystem }
+
+type MountWatch struct{}
+
+func (*MountWatch) MayHaveChanged() bool { return true }
