@@ -210,14 +210,17 @@ func (u *logUpload) repeat(task context.Context, last time.Time) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(task))
 	defer cancel()
 	defer context.AfterFunc(task, func() { sleep.For(ctx, lastUploadTimeout); cancel() })()
-	for sleep.For(task, min(sleep.UntilBeat(u.Origin, readLogEvery), time.Until(last.Add(u.Every)))) {
-		if time.Since(last) < u.Every {
+	due := last.Add(u.Every)
+	for sleep.For(task, min(sleep.UntilBeat(u.Origin, readLogEvery), time.Until(due))) {
+		if time.Now().Before(due) {
 			if err := u.poll(ctx); err != nil {
 				return err
 			}
 			continue
 		}
+		pause := sleep.UntilBeat(u.Origin, u.Every) // each upload causes a decision, so it joins a round of polls
 		last = time.Now()
+		due = last.Add(pause)
 		if err := u.uploadWrites(ctx); err != nil {
 			return err
 		}
