@@ -87,6 +87,7 @@ type Agent struct {
 
 	// Only the loop's goroutine uses the following fields.
 	seq       uint64                  // number of decisions so far
+	quiet     bool                    // see [core.Work.Quiet]
 	warned    map[string]string       // details of the active warnings, by name
 	decisions logFilter               // selects the decisions and failures to log
 	cluster   model.ClusterState      // the last logged state of the cluster
@@ -146,14 +147,15 @@ func New(opts Options, deps Deps) *Agent {
 	a.status = newThrottle(statusSpacing, a.showStatus)
 	a.createObservers()
 	for s, o := range a.sources {
-		if o != nil && !awsSources.Has(model.Source(s)) {
+		asksAWS := opts.Policy.Platform.Hooks && awsSources.Has(model.Source(s))
+		if o != nil && !asksAWS {
 			o.rounds = a.rounds
 		}
 	}
 	return a
 }
 
-// awsSources are not polled in rounds. A round can come sooner than the interval, and AWS limits the
+// awsSources are not polled in rounds on AWS. A round can come sooner than the interval, and AWS limits the
 // rate of requests.
 var awsSources = model.SetOf(model.SourceGroup, model.SourceInstances, model.SourceTagged, model.SourceRegion, model.SourceStore)
 
@@ -233,7 +235,7 @@ func (a *Agent) loop(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-a.facts.wakeUps:
-			a.rounds.wait()
+			a.rounds.wait(a.quiet)
 		case <-timer.C:
 		case e := <-a.ended:
 			a.finish(e)
@@ -276,6 +278,7 @@ func (a *Agent) runPass(ctx context.Context) time.Time {
 	v, w := a.facts.decide()
 	began, d := v.Now, w.Decision
 	a.seq++
+	a.quiet = w.Quiet
 	// Publish the decision before acting on it.
 	p := &Pass{Seq: a.seq, At: began, View: v, Decision: d}
 	a.opts.Events.Decided(&p.View, &p.Decision)

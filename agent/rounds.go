@@ -12,6 +12,10 @@ import (
 // sources respond within some milliseconds, and a source that hangs must not delay a decision.
 const roundLimit = 25 * time.Millisecond
 
+// quietRoundLimit applies while nothing happens in the cluster. On a busy machine, each late poll would otherwise
+// cause a decision of its own.
+const quietRoundLimit = 150 * time.Millisecond
+
 // rounds makes observers poll at the same moments, so that one decision follows all their polls.
 // Most CPU time of an idle agent goes into waking up and deciding, and not into the polls.
 type rounds struct {
@@ -51,11 +55,15 @@ func (r *rounds) run(regular bool, poll func()) {
 	}
 }
 
-// wait returns when the current round has ended, or has reached roundLimit.
-func (r *rounds) wait() {
+// wait returns when the current round has ended, or has reached its limit.
+func (r *rounds) wait(quiet bool) {
+	longest := roundLimit
+	if quiet {
+		longest = quietRoundLimit
+	}
 	runtime.Gosched() // let the other polls of this round begin
 	r.mu.Lock()
-	left, running := roundLimit-time.Since(r.began), r.running
+	left, running := longest-time.Since(r.began), r.running
 	select {
 	case <-r.ended: // from an earlier round
 	default:

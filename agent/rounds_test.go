@@ -35,12 +35,15 @@ func TestRoundsKeepIntervals(t *testing.T) {
 func TestRoundWait(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newRounds(time.Now())
-		for _, c := range []struct{ poll, want time.Duration }{{0, 0}, {3 * time.Millisecond, 3 * time.Millisecond}, {time.Second, roundLimit}} {
+		for _, c := range []struct {
+			poll, want time.Duration
+			quiet      bool
+		}{{0, 0, true}, {3 * time.Millisecond, 3 * time.Millisecond, true}, {time.Second, roundLimit, false}, {time.Second, quietRoundLimit, true}} {
 			go r.run(true, func() { time.Sleep(c.poll) })
 			synctest.Wait()
 			began := time.Now()
-			r.wait()
-			r.wait() // a second decision in the same round must not wait again
+			r.wait(c.quiet)
+			r.wait(c.quiet) // a second decision in the same round must not wait again
 			if got := time.Since(began); got != c.want {
 				t.Errorf("with a poll of %s, the loop waited for %s, want %s", c.poll, got, c.want)
 			}

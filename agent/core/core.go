@@ -41,6 +41,8 @@ type Core struct {
 	// lockWritten is when that transaction ended.
 	lockRevision int64
 	lockWritten  time.Time
+	// calmSince is zero while something happens in the cluster. See noteActivity.
+	calmSince time.Time
 }
 
 // New returns the Core of an agent that starts now. The parameter poll is the interval between two
@@ -72,6 +74,8 @@ type Work struct {
 	// Every lists the interval between two observations of each source. An interval of 0 means that
 	// the driver must not observe the source.
 	Every [model.NumSources]time.Duration
+	// Quiet reports whether nothing has happened in the cluster for a minute.
+	Quiet bool
 	// Now lists the sources that the driver must observe immediately.
 	Now model.Sources
 	// Save is a record to write to disk, or nil. The driver calls [Core.Saved] after it has written
@@ -105,6 +109,7 @@ func (c *Core) Pass(v model.View) Work {
 		}
 	}
 	c.updateTasks(d.Tasks, &w)
+	w.Quiet = c.noteActivity(&v, &d)
 	c.setIntervals(d.Tasks, &w)
 	switch {
 	case v.InFlight != nil:

@@ -14,7 +14,7 @@ import (
 const (
 	idleEvery         = 5 * time.Second
 	fastEvery         = 500 * time.Millisecond // while a decision waits for a newer observation
-	peersIdleEvery    = 2 * time.Second        // for polling the other agents, if this node has a member
+	peersIdleEvery    = 2 * time.Second        // for polling the other agents, if this node has a member; see quietAfter
 	peersPlanEvery    = 250 * time.Millisecond // while the agents restart etcd to force an election
 	localEtcdEvery    = time.Second            // until this node's member is healthy
 	unitEvery         = 30 * time.Second       // systemd also signals changes immediately
@@ -118,7 +118,7 @@ func (c *Core) watchInstances(listed []model.Task) (added bool) {
 func (c *Core) setIntervals(listed []model.Task, w *Work) {
 	v := &c.View
 	r := neededIntervals{etcd: idleEvery, peers: idleEvery}
-	if v.Record.Member != 0 && v.Record.Instance == v.Self.Instance {
+	if v.Record.Member != 0 && v.Record.Instance == v.Self.Instance && !w.Quiet {
 		r.peers = peersIdleEvery
 	}
 	r.add(listed)

@@ -193,6 +193,9 @@ type NetworkSigns struct {
 	// LossTo has the loss of each connection that has any. A node cannot count the packets that do not reach it,
 	// but the other nodes can.
 	LossTo map[InstanceID]float64
+	// Resends reports whether a packet was recently sent again, also if that is too little to estimate the loss.
+	// Other agents do not get it.
+	Resends bool
 	// LosesLarge are the nodes that small packets reach, but packets of the full size do not, sorted. The usual
 	// cause is a wrong MTU.
 	LosesLarge []InstanceID

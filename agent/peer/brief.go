@@ -14,7 +14,7 @@ import (
 const briefQuery = "brief=1"
 
 // FetchPeer is like [Fetch], but returns only what this agent's decisions need. Agents read each
-// other every two seconds, and most of a status is for operators.
+// other every few seconds, and most of a status is for operators.
 func FetchPeer(ctx context.Context, client *http.Client, baseURL string) (model.Peer, error) {
 	began := time.Now()
 	s, err := fetchAt(ctx, client, baseURL, "?"+briefQuery)

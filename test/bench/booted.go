@@ -57,7 +57,7 @@ func (b *bench) idleHosts(ctx context.Context, part, test string) error {
 	// The limits apply to each node. A follower has the highest share, because the leader's etcd has more work.
 	b.add(part, "CPU time of an agent, in percent of one core", "%", agents)
 	b.add(part, "CPU time of etcd, in percent of one core", "%", etcds)
-	b.add(part, "CPU time of an agent, compared with the etcd on its node, highest of three nodes", "x", []float64{slices.Max(share)}).atMost(1.0 / 3)
+	b.add(part, "CPU time of an agent, compared with the etcd on its node, highest of three nodes", "x", []float64{slices.Max(share)}).atMost(1.0 / 4)
 	b.add(part, "memory of an agent that the kernel cannot reclaim, highest of three nodes", "MiB", []float64{slices.Max(kept)}).atMost(25)
 	b.add(part, "resident memory of an agent, highest of three nodes", "MiB", []float64{slices.Max(resident)})
 	return nil

@@ -71,7 +71,7 @@ func measureIdle(t *testing.T, hosts int, read func(host int) string) {
 		}
 		return all
 	}
-	time.Sleep(30 * time.Second) // the agents have more work in the first seconds of a cluster
+	time.Sleep(75 * time.Second) // the agents have more work until nothing has happened for a minute
 	before := readAll()
 	time.Sleep(*idleFor)
 	usage := readAll()

@@ -166,6 +166,9 @@ func TestLossOfOnePath(t *testing.T) {
 		if got.LossTo["a"] != want || got.Loss != model.Measured(0.0) {
 			t.Errorf("%s: got %+v, want the loss %g, and only to a", samples, got, want)
 		}
+		if recently := !strings.HasSuffix(samples, good); got.Resends != recently {
+			t.Errorf("%s: Resends is %t, want %t", samples, got.Resends, recently)
+		}
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// pathsKept is long, because an idle agent sends only one packet to each agent every 2 seconds.
+	// pathsKept is long, because an idle agent sends only one packet to each agent every 5 seconds.
 	pathsKept = 2 * time.Minute
 	// minPackets is the least number of packets from which the signs of a path are known.
 	minPackets = 20
@@ -32,6 +32,7 @@ func (h *network) add(s Sample) model.NetworkSigns {
 	h.totals.keep(s.At, pathsKept)
 	for id, is := range s.Paths {
 		was := h.totals[0].value[id]
+		out.Resends = out.Resends || is.Resent > was.Resent
 		if is.Sent < was.Sent+minPackets || is.Resent < was.Resent {
 			continue
 		}
