@@ -371,3 +371,26 @@ func TestTagWhileCoordinatorDetached(t *testing.T) {
 		t.Errorf("with a leader on a detached instance: got reason %s and action %#v, want the tag with the leader's instance", d.Verdicts[model.ConcernCluster].Reason, d.Action)
 	}
 }
+
+// TestOldTagAfterRecovery checks who warns while the tag names another cluster than the one that responds.
+func TestOldTagAfterRecovery(t *testing.T) {
+	for _, tt := range []struct {
+		isNew bool
+		lost  model.ClusterID
+		want  bool
+	}{{true, 8, false}, {true, 7, true}, {false, 8, true}} {
+		v := steady()
+		v.Group.Value.ClusterTag = "8"
+		v.Peers = map[model.InstanceID]model.Fact[model.Peer]{"i-2": model.Observed(model.Peer{Instance: "i-2", Recovery: &model.Recovery{Lost: tt.lost}}, v.Now)}
+		if tt.isNew {
+			v.Record, v.Data.Value = model.Record{Instance: "i-1"}, model.Data{Empty: true}
+			v.Unit.Value = model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}
+			v.Members.Value.Members = v.Members.Value.Members[1:]
+			delete(v.Health, 1)
+		}
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		if got := slices.ContainsFunc(d.Warnings, func(w model.Warning) bool { return w.Name == model.WarnTagConflict }); got != tt.want {
+			t.Errorf("%+v: got the warnings %v", tt, d.Warnings)
+		}
+	}
+}

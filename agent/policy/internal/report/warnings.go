@@ -97,10 +97,21 @@ func groupWarnings(p *know.Pass, w *warn.List, question *model.Summary) {
 			detachedWarnings(p, w)
 		}
 		templateWarnings(p, w)
-		if why := join.Conflict(p); why != "" {
+		if why := join.Conflict(p); why != "" && !followsRecovery(p) {
 			w.Add(problem.TagConflict, say.Detail(why))
 		}
 	}
+}
+
+// followsRecovery reports whether this node has no member yet, and another one has replaced the cluster in the tag.
+// A new node finds the new cluster before it reads the new tag. If the tag stays wrong, the members warn.
+func followsRecovery(p *know.Pass) bool {
+	for _, f := range p.View.Peers {
+		if r := f.Value.Recovery; p.Own == 0 && r != nil && r.Lost.String() == p.View.Group.Value.ClusterTag {
+			return true
+		}
+	}
+	return false
 }
 
 // hookWarnings warns about missing or wrong lifecycle hooks.
