@@ -29,9 +29,8 @@ require (
 	github.com/coreos/go-systemd/v22 v22.7.0
 	github.com/godbus/dbus/v5 v5.2.4
 	// Ignition's own parser and rules of merging check an operator's file. Keep it at the version that Flatcar
-	// has, as in test/ignition. Ignition reads embedded files with dataurl.
+	// has, as in test/ignition.
 	github.com/coreos/ignition/v2 v2.24.0
-	github.com/vincent-petithory/dataurl v1.0.0
 	// Reads sizes such as 8GiB. etcd uses it, too.
 	github.com/dustin/go-humanize v1.0.1
 	// Tests: compares whole values.
@@ -46,6 +45,8 @@ require (
 	// Commands, help and completion, as operators know them from kubectl and etcdctl.
 	github.com/spf13/cobra v1.10.2
 	github.com/spf13/pflag v1.0.10
+	// Reads the files within an Ignition file. Ignition uses it, too.
+	github.com/vincent-petithory/dataurl v1.0.0
 	// etcd's own storage: package rebuild reads logs and builds data with it. One version serves the data
 	// of all supported versions. It adds 1.9 MB to the binary. No etcd server is linked: the modules in
 	// test/etcd build its binaries for the demo and the tests.
