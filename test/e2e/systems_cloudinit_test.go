@@ -3,6 +3,8 @@
 package e2e
 
 import (
+	"bytes"
+	"compress/gzip"
 	"fmt"
 	"strings"
 	"testing"
@@ -52,10 +54,15 @@ func operatorPart(name string) string {
 	return fmt.Sprintf("#cloud-config\nwrite_files: [{path: /etc/%[1]s, content: 'agent: '}]\nruncmd: ['systemctl is-enabled quorumd >>/etc/%[1]s']\n", name)
 }
 
+// multipartOf returns compressed user data with these parts.
 func multipartOf(parts ...string) []byte {
 	text := "Content-Type: multipart/mixed; boundary=PART\nMIME-Version: 1.0\n"
 	for _, part := range parts {
 		text += "\n--PART\nContent-Type: text/cloud-config\n\n" + part
 	}
-	return []byte(text + "\n--PART--\n")
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	fmt.Fprint(w, text, "\n--PART--\n")
+	w.Close() // a buffer accepts each write
+	return packed.Bytes()
 }
