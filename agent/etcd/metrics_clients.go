@@ -78,6 +78,9 @@ var refusals = map[string]model.RefusalKind{
 	call("PermissionDenied", "Put"): model.RefusedDenied, call("PermissionDenied", "Txn"): model.RefusedDenied,
 	call("PermissionDenied", "Range"): model.RefusedDenied, call("PermissionDenied", "DeleteRange"): model.RefusedDenied,
 	call("InvalidArgument", "Authenticate"): model.RefusedDenied,
+	// etcd 3.7 has a second method for reads.
+	call("InvalidArgument", "RangeStream"): model.RefusedInvalid, call("OutOfRange", "RangeStream"): model.RefusedCompacted,
+	call("PermissionDenied", "RangeStream"): model.RefusedDenied,
 }
 
 func call(code, method string) string { return `grpc_code="` + code + `",grpc_method="` + method + `"` }
