@@ -35,6 +35,7 @@
 //	TestReboots    scripts in an /etc with noexec; a machine that a FleetLock client reboots; links
 //	               that are cut before and after the reboot of the node that holds the lock
 //	TestRefusals   a reboot loop of a FleetLock client, and a downgrade of etcd, each with its advice
+//	TestNeighbors  automatic reboots of apt and dnf, and a client without a login, each with its advice
 //	TestCuts       a leader without links; a leader that receives nothing from one member; a
 //	               leader whose disk stalls; a minority without links; a paused majority
 //	TestDisks      full disks and a read-only /etc/systemd/system while the initial cluster forms;
