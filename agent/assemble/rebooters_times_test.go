@@ -101,6 +101,7 @@ func TestRebootSettings(t *testing.T) {
 
 		"dnf":                {dnfTimer, "", dnfFile, dnfReboots, `"mon-sun 06:00 2h Europe/Berlin", and add the sentinel.*reboot = never in /` + dnfFile},
 		"dnf 5 on some days": {"dnf5-automatic.timer", "Mon..Wed,Sat *-*-* 03:15:00 UTC", dnfFile, dnfReboots, `"mon-wed,sat 03:15 2h UTC"`},
+		"dnf as typed":       {dnfTimer, "", dnfFile, "[commands]\r\napply_updates=True # why\r\nReboot = when-changed\r\n", "^dnf-automatic reboots"},
 		"dnf monthly":        {dnfTimer, "*-*-01 00:00:00", dnfFile, dnfReboots, byHand},
 		"dnf only downloads": {dnfTimer, "", dnfFile, dnfReboots + "apply_updates = no", ""},
 		"dnf installs":       {"dnf-automatic-install.timer", "", dnfFile, dnfReboots + "apply_updates = no", "^dnf-automatic reboots"},

@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"maps"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/foreign"
@@ -13,6 +13,8 @@ import (
 )
 
 const dnfFile = "etc/dnf/automatic.conf"
+
+var dnfTrue = regexp.MustCompile(`^(1|yes|true|on)\b`)
 
 // ReadDnf reads the settings of dnf-automatic below the directory root. With an error, the result still has the timers.
 func ReadDnf(root string) (AutoReboot, error) {
@@ -34,21 +36,21 @@ func ReadDnf(root string) (AutoReboot, error) {
 	if !strings.HasPrefix(values["reboot"], "when-") || leavesItToAgent {
 		return AutoReboot{}, nil
 	}
-	if !slices.Contains([]string{"1", "yes", "true", "on"}, values["apply_updates"]) {
+	if !dnfTrue.MatchString(values["apply_updates"]) {
 		r.Timers = r.Timers[:1] // that one installs updates in any case
 	}
 	return r, nil
 }
 
-// dnfCommands returns the section [commands], with its values in lower case. As in dnf, a comment needs its own line.
+// dnfCommands returns the section [commands] in lower case. It is lenient, because a missed reboot costs more than a needless warning.
 func dnfCommands(text string) map[string]string {
 	values, inSection := map[string]string{}, false
-	for line := range strings.Lines(text) {
+	for line := range strings.Lines(strings.ToLower(strings.ReplaceAll(text, "\r", "\n"))) {
 		line = strings.TrimSpace(line)
 		if strings.HasPrefix(line, "[") {
 			inSection = strings.HasPrefix(line, "[commands]")
 		} else if key, value, ok := strings.Cut(line, "="); ok && inSection {
-			values[strings.TrimSpace(key)] = strings.ToLower(strings.Trim(value, " \t\"'"))
+			values[strings.TrimSpace(key)] = strings.Trim(strings.TrimSpace(value), `"'`)
 		}
 	}
 	return values
