@@ -20,6 +20,14 @@ const (
 	dataDevice = "/dev/xvdf"
 )
 
+// dataDevice returns the system's name for the second volume. Only Flatcar links the launch template's name to it.
+func (s System) dataDevice() string {
+	if s == SystemFCOS {
+		return "/dev/nvme1n1"
+	}
+	return dataDevice
+}
+
 // OwnURL returns the directory to which a deployment in AWS uploads [BundleFile], or "" if it has none.
 func (d Deployment) OwnURL() string {
 	if d.Own.IsEmpty() || d.Machines != nil {
@@ -57,9 +65,23 @@ func (d Deployment) stackVolumes() []object {
 	return []object{root, root.with(dataDevice, "DeviceName").with(d.DataDiskGiB, "Ebs", "VolumeSize")}
 }
 
-// VolumeWarnings names a second volume that nothing mounts, and a file system without a volume. These are no errors,
-// because a script can mount a volume, and an instance can have other disks. The deployment must be valid.
-func (d Deployment) VolumeWarnings(configuration []byte) []string {
+// OwnWarnings adds to [Own.Warnings] what is wrong only in AWS. The deployment must be valid.
+func (d Deployment) OwnWarnings(configuration []byte) []string {
+	warnings := append(d.Own.Warnings(), d.volumeWarnings(configuration)...)
+	for _, f := range d.Own.Files {
+		if f.Name != EnvironmentFile {
+			continue
+		}
+		if variables, _ := variablesOf(f); variables["AWS_ACCESS_KEY_ID"] != "" {
+			warnings = append(warnings, "AWS_ACCESS_KEY_ID in "+EnvironmentFile+" replaces the instance's role in all of the agent's requests to AWS: remove it, and update again")
+		}
+	}
+	return warnings
+}
+
+// volumeWarnings names a second volume that nothing mounts, and a file system without a volume. These are no errors,
+// because a script can mount a volume, and an instance can have other disks.
+func (d Deployment) volumeWarnings(configuration []byte) []string {
 	parsed, _ := d.Own.parse()
 	c, _, _ := config.Parse("", configuration, nil)
 	mounts := false
@@ -73,7 +95,11 @@ func (d Deployment) VolumeWarnings(configuration []byte) []string {
 		return []string{fmt.Sprintf("%s has no mount unit for %s, so etcd does not use the volume of --data-disk-size (docs/own-files.md)", OwnIgnitionFile, c.Etcd.DataDir)}
 	}
 	for _, f := range parsed.Config.Storage.Filesystems {
-		if mayBePartition := strings.HasPrefix(f.Device, "/dev/disk/"); d.DataDiskGiB == 0 && !mayBePartition {
+		switch mayBePartition := strings.HasPrefix(f.Device, "/dev/disk/"); {
+		case mayBePartition:
+		case f.Device != d.System.dataDevice() && pattern(`^/dev/(sd|x?vd)[a-z]$`).MatchString(f.Device):
+			return []string{fmt.Sprintf("%s formats %s, and an instance without that device does not boot: on %s, the volume of --data-disk-size is %s", OwnIgnitionFile, f.Device, d.System, d.System.dataDevice())}
+		case d.DataDiskGiB == 0:
 			return []string{fmt.Sprintf("%s formats %s, and an instance without that device does not boot: to add a second volume, update with --data-disk-size GIB", OwnIgnitionFile, f.Device)}
 		}
 	}

@@ -187,7 +187,7 @@ func (b *builder) fedoraCoreOS() {
 	b.fetchBinary()
 	b.configuration()
 	b.quadlet()
-	b.file("/etc/zincati/config.d/55-quorumd.toml", 0o644, zincati(b.config))
+	b.file(zincatiFile, 0o644, zincati(b.config))
 	b.agent()
 }
 

@@ -68,6 +68,9 @@ func (b *builder) checkOwnFile(f File) error {
 		problem = "has an invalid name: use only letters, digits and ._+@-"
 	case slices.ContainsFunc(b.machine.files, func(other file) bool { return isWithin(machineOwnDir+f.Name, other.path) }):
 		problem = "would replace a file that init writes to " + machineOwnDir + ": give it another name"
+		if f.Name == ConfigFile || f.Name == EnvironmentFile {
+			problem = "is in the wrong place: put its settings into the " + f.Name + " next to " + OwnFilesDir + "/"
+		}
 	case f.Name != EnvironmentFile && isWindowsScript(f.Content):
 		problem = windowsScriptProblem
 	case f.Name != EnvironmentFile && bytes.IndexByte(f.Content, 0) >= 0:

@@ -37,6 +37,12 @@ func (o Own) parse() (ignitionfile.File, error) {
 	return ignitionfile.Parse(OwnIgnitionFile, smallfile.UTF8(o.Ignition))
 }
 
+// Contains reports whether another Ignition file is the operator's, or is merged into it.
+func (o Own) Contains(ignition []byte) bool {
+	parsed, _ := o.parse() // an invalid file merges nothing
+	return slices.Contains(append(parsed.Merged, string(o.Ignition)), string(ignition))
+}
+
 // Bundle returns the whole part as one Ignition file, for a machine that downloads it. That file can be
 // larger than user data, and can contain secrets.
 func (o Own) Bundle() (Bundle, error) {

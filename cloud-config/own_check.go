@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/smallfile"
@@ -13,11 +14,8 @@ import (
 
 // This file finds what would not work in the operator's part, or would break quorumd's part.
 
-const (
-	// agentDropInPattern matches the names that the agent uses for its drop-ins of etcd's unit.
-	agentDropInPattern = pattern(`^(15|90|95|zz)-quorumd(-[a-z-]+)?\.conf$`)
-	rebootScriptGlob   = machineOwnDir + "*-reboot.d/*"
-)
+// agentDropInPattern matches the names that the agent uses for its drop-ins of etcd's unit.
+const agentDropInPattern = pattern(`^(15|90|95|zz)-quorumd(-[a-z-]+)?\.conf$`)
 
 // checkOwnIgnition returns all collisions and broken scripts. Ignition would silently prefer the operator's
 // version of a file or a unit.
@@ -30,6 +28,9 @@ func (b *builder) checkOwnIgnition(own ignitionfile.File) error {
 	for _, e := range own.Entries {
 		if b.collides(e, taken) {
 			add("%s collides with a file that quorumd writes: remove it, or give it another name; to change a unit, add a drop-in such as 50-own.conf", e.Path)
+		}
+		if slices.Contains(taken, zincatiFile) && overridesLock(e) {
+			add("%s lets Zincati reboot without the lock: remove its strategy, and move its windows to reboot.windows in %s (docs/reboots.md)", e.Path, ConfigFile)
 		}
 		if isWindowsScript(e.Content) {
 			add("%s %s", e.Path, windowsScriptProblem)
@@ -102,12 +103,8 @@ func (o Own) Warnings() []string {
 		}
 	}
 	for _, e := range o.entries(parsed) {
-		switch isRebootScript, _ := path.Match(rebootScriptGlob, e.Path); {
-		case !isRebootScript || e.Content == nil:
-		case e.Mode&0o111 == 0:
-			warnings = append(warnings, fmt.Sprintf("the agent will skip %s, because it is not executable: give your file the mode 0755", e.Path))
-		case !isScript(e.Content) && !bytes.HasPrefix(e.Content, []byte("\x7fELF")):
-			warnings = append(warnings, fmt.Sprintf("%s cannot start: begin your file with a line such as #!/bin/sh", e.Path))
+		if w := rebootWarning(e); w != "" {
+			warnings = append(warnings, w)
 		}
 	}
 	return warnings

@@ -15,13 +15,16 @@ import (
 const secretPattern = pattern(`-----BEGIN [A-Z ]*PRIVATE KEY|://[^/\s:@]+:[^/\s@$][^/\s@]*@|` +
 	`(?:PASSWORD|SECRET|TOKEN|API_KEY|(?i:secret_access_key))[ \t]*=[ \t]*["']?[\w+/]`)
 
+const secretNamePattern = pattern(`(?i)(password|secret|token)(\.txt)?$`)
+
 // checkNoSecrets rejects the secrets that it can recognize. Each process on an instance can read its
 // user data, and so can many roles of the account.
 func checkNoSecrets(o Own, parsed ignitionfile.File, c config.Config) error {
 	var found []string
 	for _, e := range o.entries(parsed) {
 		text := string(smallfile.UTF8(e.Content))
-		if text != "" && (e.Path == c.Etcd.PasswordFile || backupkey.HasPrivate(text) || secretPattern.MatchString(text)) {
+		isNamedSecret := secretNamePattern.MatchString(e.Path) && !isScript(e.Content)
+		if text != "" && (e.Path == c.Etcd.PasswordFile || isNamedSecret || backupkey.HasPrivate(text) || secretPattern.MatchString(text)) {
 			found = append(found, e.Path)
 		}
 	}

@@ -59,6 +59,7 @@ var ownIgnitionCases = [][2]string{
 	{ignitionUnit(`"name": "quorumd.service", "enabled": false`), "turns off quorumd.service"},
 	{ignitionUnit(`"name": "locksmithd.service", "mask": false`), "turns on locksmithd.service"},
 
+	{ignitionFile("/etc/etcd-password", "hunter2"), "secret in /etc/etcd-password"},
 	{ignitionFile("/etc/key", "-----BEGIN EC PRIVATE KEY-----\nhunter2"), "secret in /etc/key"},
 	{ignitionUnit(`"name": "a.service", "contents": "[Service]\nEnvironment=HTTPS_PROXY=http://me:hunter2@proxy"`), "secret in /etc/systemd/system/a.service"},
 	{ignitionHead(`"proxy": {"httpsProxy": "http://me:hunter2@proxy"}`), "secret in a URL"},
@@ -119,5 +120,27 @@ func TestOwnPartInBucket(t *testing.T) {
 	d.Own.Ignition = []byte(ignitionHead(`"proxy": {"httpsProxy": "http://me:hunter2@proxy"}`))
 	if _, err := d.UserData(d.Config()); !strings.Contains(fmt.Sprint(err), "not secret") {
 		t.Errorf("got the error %v for a proxy with a password, want a refusal", err)
+	}
+}
+
+// TestOwnPartWithoutEffect checks the errors and warnings about valid files that would not do what they seem to.
+func TestOwnPartWithoutEffect(t *testing.T) {
+	const periodic = "[updates]\nstrategy = 'periodic'\n[[updates.periodic.window]]\nstart_time = '02:00'\n"
+	_, d := deployments(cloudconfig.Terraform)
+	for _, c := range [][2]string{
+		{ignitionFile("/etc/zincati/config.d/55-updates-strategy.toml", periodic), "lets Zincati reboot without the lock"},
+		{ignitionFile("/etc/zincati/config.d/10-window.toml", periodic), "10-window.toml does not count"},
+		{ignitionFile("/etc/zincati/config.d/90-wary.toml", "[identity]\nrollout_wariness = 0.5\n"), "<nil> []"},
+		{ignitionFile("/etc/flatcar/update.conf", "LOCKSMITHD_REBOOT_WINDOW_START=02:00\n"), "update.conf does not count"},
+		{ignitionFile("/etc/quorumd/pre-reboot/10", "#!/bin/sh"), "will not run"},
+		{ignitionFile("/etc/quorumd/pre-reboot.d", "#!/bin/sh"), "will not run"},
+		{ignitionFile("/etc/quorumd/etc/quorumd/pre-reboot.d/10", "#!/bin/sh"), "will not run"},
+		{ignitionWith(`"storage": {"filesystems": [{"device": "/dev/xvdf", "format": "ext4"}]}`), "is /dev/nvme1n1"},
+	} {
+		d.Own.Ignition = []byte(c[0])
+		_, err := d.UserData(d.Config())
+		if got := fmt.Sprint(err, d.OwnWarnings(d.Config())); !strings.Contains(got, c[1]) {
+			t.Errorf("%s\ngot %s, want %q", c[0], got, c[1])
+		}
 	}
 }

@@ -76,7 +76,7 @@ For a new cluster, 'quorumd init' writes a complete deployment.`,
 	flags.StringVar(&o.EtcdVersion, "etcd-version", "", "Flatcar, Fedora CoreOS: version of etcd's image (default "+cloudconfig.DefaultEtcdVersion+")")
 	flags.StringVar(&o.EtcdImage, "etcd-image", "", "Flatcar, Fedora CoreOS: etcd's image as HOST/PATH[:TAG][@DIGEST], for example in a mirror (default "+cloudconfig.DefaultEtcdImage+")")
 	flags.StringVar(&ownDir, "own", "", "`directory` with your part of each machine: the Ignition file own.ign, agent.env, and files/ for /etc/quorumd")
-	flags.StringVar(&o.OwnURL, "own-url", "", "URL of a directory (s3, https or http) from which Ignition downloads that part, if it is large or secret")
+	flags.StringVar(&o.OwnURL, "own-url", "", "URL of a directory (s3, https or http) from which Ignition downloads that part, if it is large; for secrets, use s3")
 	flags.Var(userData, "user-data", "cloudformation, terraform: format of the user-data (default ignition)")
 	flags.StringVar(&o.Group, "group", "", "iam: name of the Auto Scaling group (required)")
 	flags.StringVar(&o.Region, "region", "", "iam: region of the group (default: any)")

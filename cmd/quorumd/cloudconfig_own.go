@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/shell"
@@ -22,6 +24,10 @@ func (a *app) readOwn(dir string) (cloudconfig.Own, error) {
 	}
 	if err != nil {
 		return own, usageError{fmt.Errorf("%w; --own needs a directory with %s, %s or %s/", err, cloudconfig.OwnIgnitionFile, cloudconfig.EnvironmentFile, cloudconfig.OwnFilesDir)}
+	}
+	file := filepath.Join(dir, cloudconfig.ConfigFile)
+	if _, err := os.Stat(file); err == nil && a.configPath == "" {
+		a.sayClean("Warning: --own does not read %s: to use it, add --config %s", file, shell.Quote(file))
 	}
 	return own, nil
 }
@@ -46,6 +52,7 @@ func (a *app) finishOwn(dir string, o cloudconfig.Options) error {
 		a.sayClean("Before a machine boots, upload your part: %s", shell.Command("aws s3 cp", file, place))
 	} else {
 		a.sayClean("Before a machine boots, serve %s at %s", file, place)
+		a.sayClean("That URL is in the user data, and needs no login. If your part has a secret, use s3:// instead.")
 	}
 	return nil
 }

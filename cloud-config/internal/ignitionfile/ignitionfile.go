@@ -33,6 +33,8 @@ type File struct {
 	// Entries has the files, links and directories, including units and drop-ins.
 	Entries  []Entry
 	Warnings []string
+	// Merged has the content of each embedded Ignition file.
+	Merged []string
 	// HasCredentials reports whether a download or the proxy has a password or HTTP headers.
 	HasCredentials bool
 }
@@ -84,7 +86,7 @@ func (r *reader) resolve(name string, data []byte) (types.Config, error) {
 		if err != nil {
 			return c, err
 		}
-		c = ignition.Merge(c, child)
+		c, r.Merged = ignition.Merge(c, child), append(r.Merged, string(content))
 	}
 	return c, nil
 }
@@ -122,7 +124,7 @@ func (r *reader) parseOne(name string, data []byte) (types.Config, error) {
 
 // readVersion returns ignition.version. It recognizes the other formats of user data.
 func readVersion(data []byte) (string, error) {
-	const translate = "butane --files-dir . --output own.ign own.bu"
+	const translate = "butane --files-dir . --output own.ign own.bu (in its directory)"
 	var head struct {
 		Variant  string
 		Ignition struct{ Version string }

@@ -79,6 +79,8 @@ func exists(file string) bool {
 
 func checkNewDirectory(dir string) error {
 	switch _, err := os.Lstat(dir); {
+	case err == nil && !exists(filepath.Join(dir, deploymentFile)):
+		return fmt.Errorf("%s exists already: move it away, or choose a new directory with --dir; add your own files after init has written the directory", dir)
 	case err == nil:
 		return fmt.Errorf("%s exists already: choose a new directory with --dir, or change the cluster in it with --update", dir)
 	case !errors.Is(err, fs.ErrNotExist):

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/foreign"
+	"github.com/quorumd/quorumd/agent/shell"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 )
 
@@ -28,13 +29,14 @@ func (c Command) ReadOwn(dir string) (own cloudconfig.Own, err error) {
 			files, failed = appendFile(nil, dir, e.Name())
 		case cloudconfig.OwnFilesDir:
 			files, failed = c.readTree(filepath.Join(dir, e.Name()))
-		default:
-			c.warnIfMisplaced(dir, e.Name())
 		}
 		own.Files, err = append(own.Files, files...), errors.Join(err, failed)
 	}
 	if err != nil {
 		return own, mistake("read the files for the machines: %w", err)
+	}
+	for _, e := range entries {
+		c.warnIfUnused(own, dir, e.Name())
 	}
 	return own, nil
 }
@@ -71,29 +73,36 @@ func isLeftover(name string) bool {
 	return strings.HasPrefix(name, ".") || strings.HasSuffix(name, "~")
 }
 
-// warnIfMisplaced names an entry of the directory that seems to be meant for the nodes. Next to the operator's
-// Ignition file, other such files are probably its sources.
-func (c Command) warnIfMisplaced(dir, name string) {
+// warnIfUnused names an entry of the directory that seems to be meant for the nodes, but does not reach them.
+func (c Command) warnIfUnused(own cloudconfig.Own, dir, name string) {
 	file, target := filepath.Join(dir, name), filepath.Join(dir, cloudconfig.OwnIgnitionFile)
-	info, err := os.Stat(file)
-	if err != nil || slices.Contains([]string{cloudconfig.BundleFile, cloudconfig.FlatcarFile, cloudconfig.FCOSFile}, name) {
-		return
-	}
-	isForIgnition := slices.Contains([]string{".ign", ".bu", ".butane"}, path.Ext(name))
-	switch translated, missing := os.Stat(target); {
+	switch ending := path.Ext(name); {
+	case slices.Contains([]string{cloudconfig.BundleFile, cloudconfig.FlatcarFile, cloudconfig.FCOSFile}, name):
 	case strings.HasSuffix(name, "-reboot.d"):
 		c.warn("the nodes do not get %s: move it to %s.", file, filepath.Join(dir, cloudconfig.OwnFilesDir, name))
-	case isForIgnition && missing != nil:
-		c.warn("the nodes do not get %s: they get only %s, which butane can write (docs/own-files.md).", file, target)
-	case isForIgnition && info.ModTime().After(translated.ModTime()):
-		c.warn("%s is newer than %s, and the nodes get only the second one: if you have changed it, run butane again.", file, target)
+	case name == cloudconfig.OwnFilesDir && exists(filepath.Join(file, cloudconfig.OwnIgnitionFile)):
+		c.warn("Ignition does not apply %s: move it to %s.", filepath.Join(file, cloudconfig.OwnIgnitionFile), target)
+	case ending == ".ign":
+		if content, err := foreign.Read(file); err != nil || !own.Contains(content) {
+			c.warn("the nodes do not get %s as it is now: merge it into %s, and run butane again (docs/own-files.md).", file, target)
+		}
+	case ending == ".bu" || ending == ".butane" || name == "own.yaml" || name == "own.yml":
+		if translated := strings.TrimSuffix(file, ending) + ".ign"; !isUpToDate(translated, file) {
+			c.warn("the nodes do not get %s as it is now: translate it with: %s", file, shell.Command("butane --files-dir", dir, "--output", translated, file))
+		}
 	}
+}
+
+func isUpToDate(result, source string) bool {
+	r, errResult := os.Stat(result)
+	s, errSource := os.Stat(source)
+	return errResult == nil && errSource == nil && !s.ModTime().After(r.ModTime())
 }
 
 // sayOwn says what the nodes get of the operator's part.
 func (c Command) sayOwn(d cloudconfig.Deployment, configuration []byte) {
 	if d.Machines == nil { // see updateOnMachines
-		for _, w := range append(d.Own.Warnings(), d.VolumeWarnings(configuration)...) {
+		for _, w := range d.OwnWarnings(configuration) {
 			c.warn("%s.", w)
 		}
 	}
@@ -106,7 +115,12 @@ func (c Command) sayOwn(d cloudconfig.Deployment, configuration []byte) {
 	}
 	if d.OwnURL() != "" {
 		c.Say("Each new instance downloads your part from the bucket: %s. A change of it replaces the members, one at a time.", strings.Join(names, ", "))
-	} else if d.Own.Ignition != nil {
+		return
+	}
+	if len(names) > 1 { // init itself writes agent.env
+		c.Say("Your part of each machine: %s.", strings.Join(names, ", "))
+	}
+	if d.Own.Ignition != nil {
 		c.Say("%s is in %s and %s, so only a new machine gets it. %s does not apply it.", cloudconfig.OwnIgnitionFile, cloudconfig.FlatcarFile, cloudconfig.FCOSFile, cloudconfig.ScriptFile)
 	}
 }
