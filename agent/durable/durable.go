@@ -58,6 +58,14 @@ func Update(path string, data []byte, perm os.FileMode) (changed bool, err error
 	return err == nil, err
 }
 
+// Keep is like [Update], but does not sync a file that already has the data. So a regular check leaves the disk alone.
+func Keep(path string, data []byte, perm os.FileMode) error {
+	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, data) {
+		return nil
+	}
+	return WriteFile(path, data, perm)
+}
+
 // fill writes data to f, syncs and closes it. It closes f even after an error.
 func fill(f *os.File, data []byte, perm os.FileMode) error {
 	_, err := f.Write(data)

@@ -128,6 +128,10 @@ func (i *Issuer) updateCAFile(ca *authority, current []byte, old []*x509.Certifi
 	content, change := slices.Concat(ca.acceptedCAs, encode(certBlock, old)), ca.change()
 	change.Kept, change.AcceptsOld = old, len(old) > 0
 	if !bytes.Equal(current, content) {
+		// The copy is first, because a CA that only the file has counts as ended.
+		if err := i.saveCopy(content); err != nil {
+			return nil, err
+		}
 		if err := i.write(i.cfg.CAFile, content, 0o644); err != nil {
 			return nil, err
 		}

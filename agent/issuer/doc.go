@@ -30,10 +30,13 @@
 // One agent asks SSM once a minute for the version of the parameter, and publishes the answer. Each other one
 // asks when that answer is different, old or missing. The CA itself always comes from the store.
 //
-// A node keeps the old CA in its CA file until [Issuer.EndOldCA]. That file is the only saved state: a
+// A node keeps the old CA in its CA file until [Issuer.EndOldCA]. A
 // file that has the new CA, but not the old one, never gets the old one back. Package cachange decides
 // when a node ends it. [ForgetOld] then takes it out of the store. The links stay, so a client that
 // reads its CAs only once works until the old CA expires.
 //
 // [Replace] can be called again before that. The store then has several replaced CAs, and they end together.
+//
+// A rollback of the system can bring back an earlier CA file. So the node keeps a copy of its files in state_dir, and
+// [Issuer.Repair] puts it back if the file has a CA that the copy lacks.
 package issuer

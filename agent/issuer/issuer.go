@@ -23,7 +23,7 @@ import (
 	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
-// Config configures an [Issuer]. GatewayFile, Group, Hosts, Names, View and Log are optional. With a [File],
+// Config configures an [Issuer]. GatewayFile, Group, Hosts, Names, CopyFile, CheckStore, View and Log are optional. With a [File],
 // NoCluster and ClockOffset are optional, too.
 type Config struct {
 	// CAFile contains the CAs that this node accepts. ServerFile and PeerFile each contain a
@@ -32,6 +32,10 @@ type Config struct {
 	CAFile, ServerFile, PeerFile string
 	// GatewayFile contains the certificate with which etcd's HTTP gateway forwards requests, and its key.
 	GatewayFile string
+	// CopyFile gets a copy of these files. It must be in a place that a rollback of the system leaves alone.
+	CopyFile string
+	// CheckStore returns an error if such a rollback has taken the store back.
+	CheckStore func() error
 	// Life is how long a certificate is valid.
 	Life time.Duration
 	// Address is this node's private address.
@@ -70,12 +74,14 @@ type Store interface {
 type Issuer struct {
 	cfg Config
 
-	mu sync.Mutex // protects the files, and the next two fields
+	mu sync.Mutex // protects the files, and the next three fields
 	// acceptedCAs is the correct content of CAFile. It is nil until the Issuer has read the CA from
 	// the store, and after a failed renewal.
 	acceptedCAs []byte
 	// stored is the content of the store that CAFile is from, without the key.
 	stored authority
+	// copyFails reports whether the last attempt to write CopyFile has failed.
+	copyFails bool
 
 	change   atomic.Pointer[Change]
 	answer   atomic.Pointer[answer]
@@ -91,6 +97,9 @@ func New(cfg Config) *Issuer {
 	}
 	if cfg.ClockOffset == nil {
 		cfg.ClockOffset = func() time.Duration { return 0 }
+	}
+	if cfg.CheckStore == nil {
+		cfg.CheckStore = func() error { return nil }
 	}
 	return &Issuer{cfg: cfg, checked: make(chan struct{}, 1)}
 }
@@ -188,6 +197,19 @@ func (i *Issuer) Renew(ctx context.Context, now time.Time) error {
 func (i *Issuer) renew(ctx context.Context, now time.Time, due map[string]string, ask bool) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	if err := i.repair(); err != nil {
+		return err
+	}
+	err := i.followStore(ctx, now, due, ask)
+	// The files count even if the store fails, because an earlier release has left no copy.
+	if cas := readOrNil(i.cfg.CAFile); len(certificatesIn(cas)) > 0 && (err == nil || loadCopy(i.cfg.CopyFile).CAs == "") {
+		i.noteSave(i.saveCopy(cas))
+	}
+	return err
+}
+
+// followStore writes the files that are due, or that differ from the store.
+func (i *Issuer) followStore(ctx context.Context, now time.Time, due map[string]string, ask bool) error {
 	current, _ := smallfile.Read(i.cfg.CAFile, smallfile.MaxText) // ignore the error, because a file that cannot be read is written again
 	upToDate := len(due) == 0 && len(i.acceptedCAs) > 0 && bytes.Equal(current, i.acceptedCAs)
 	if upToDate && (!ask || !i.storeHasNextStage(ctx)) {
@@ -203,10 +225,11 @@ func (i *Issuer) renew(ctx context.Context, now time.Time, due map[string]string
 	if offset := i.cfg.ClockOffset(); offset.Abs() > maxOffset {
 		return fmt.Errorf("this machine's clock differs from that of AWS by %s: start its NTP client", offset.Abs().Round(time.Second))
 	}
-	if err := i.check(ca, current, now); err != nil {
+	last := i.lastAccepted(current)
+	if err := cmp.Or(i.checkNewCAs(ca, last), i.check(ca, current, now)); err != nil {
 		return err
 	}
-	accepted, err := i.updateCAFile(ca, current, ca.keptBy(current))
+	accepted, err := i.updateCAFile(ca, current, ca.keptBy(last))
 	if err != nil {
 		return err
 	}
