@@ -74,7 +74,6 @@ func (c *Changes) programOf(l record.Launch) string {
 func (c *Changes) FallBack(ctx context.Context, how model.FallBack) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	u := c.Unit
 	state, next, err := c.read(ctx)
 	switch {
 	case err != nil:
@@ -88,21 +87,27 @@ func (c *Changes) FallBack(ctx context.Context, how model.FallBack) error {
 	if whyNot != "" {
 		return errors.New(whyNot)
 	}
+	return c.startAs(ctx, old, next.Launch, state.InvocationID, how.Cause)
+}
+
+// startAs ends the given run, and starts old instead of next.
+func (c *Changes) startAs(ctx context.Context, old, next record.Launch, run, cause string) (err error) {
+	u := c.Unit
 	// The stop ends systemd's own attempts, which could change the data after its check.
 	if err = u.Stop(ctx, model.StopEtcd{Pause: true}); err == nil {
-		err = c.checkData(ctx, old, next.Launch)
+		err = c.checkData(ctx, old, next)
 	}
 	if err == nil {
-		c.starts.Failed, c.starts.Failure = &next.Launch, how.Cause
+		c.starts.Failed, c.starts.Failure = &next, cause
 		c.save()
-		err = c.writeFallback(ctx, old, next.Launch)
+		err = c.writeFallback(ctx, old, next)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), etcdunit.ResumeTimeout)
 	defer cancel()
 	err = errors.Join(err, u.Resume(ctx))
 	if err == nil {
-		u.Log.Warn("started etcd as it has last served", "without", differences(old, next.Launch), "cause", how.Cause)
-		err = c.awaitProcess(ctx, state.InvocationID)
+		u.Log.Warn("started etcd as it has last served", "without", differences(old, next), "cause", cause)
+		err = c.awaitProcess(ctx, run)
 	}
 	return errors.Join(err, c.endFallback(ctx))
 }

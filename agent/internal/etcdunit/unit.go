@@ -52,7 +52,7 @@ type Unit struct {
 	// Version reads the version of etcd that the unit starts. If it is nil, the version is unknown.
 	Version agent.VersionReader
 	Log     *slog.Logger
-	// BeforeStart must succeed before etcd starts. It is nil without backups.
+	// BeforeStart must succeed before etcd starts. It can be nil.
 	BeforeStart func(context.Context) error
 	// HasNewConfig reports whether quorumd.yaml has changed etcd's settings since the agent read it. It can be nil.
 	HasNewConfig func() bool
@@ -161,12 +161,7 @@ func (u *Unit) Start(ctx context.Context, how model.StartEtcd) error {
 	if err := u.checkFirstStart(ctx, vars); err != nil {
 		return err
 	}
-	if u.BeforeStart != nil {
-		if err := u.BeforeStart(ctx); err != nil {
-			return err
-		}
-	}
-	if err := u.Allow(ctx); err != nil {
+	if err := u.Prepare(ctx); err != nil {
 		return err
 	}
 	if err := u.Conn.ResetFailed(ctx, u.Config.Unit); err != nil {
@@ -180,6 +175,16 @@ func (u *Unit) Start(ctx context.Context, how model.StartEtcd) error {
 		return u.removeFirstDropIn(ctx)
 	}
 	return nil
+}
+
+// Prepare runs BeforeStart, and then allows the start.
+func (u *Unit) Prepare(ctx context.Context) error {
+	if u.BeforeStart != nil {
+		if err := u.BeforeStart(ctx); err != nil {
+			return err
+		}
+	}
+	return u.Allow(ctx)
 }
 
 // Restart is like Start, for an etcd that can be running. The end of that run is no crash.
