@@ -93,6 +93,7 @@
 //	units/launch                     predicts the settings with which a unit starts etcd
 //	agent/host                       whether the machine must reboot; the scripts around a reboot
 //	agent/record                     saves this node's state in state_dir
+//	agent/internal/rollback          notices that the files in /etc are older than that state
 //	agent/certs                      reads this node's certificate files
 //	agent/issuer                     issues and renews certificates
 //	agent/internal/gateway           tries whether etcd's HTTP gateway needs a login

@@ -67,6 +67,7 @@ func (n *node) addMemberDeps(ctx context.Context, all *agent.Deps, self model.Se
 	if n.cfg.Etcd.HasOwner() {
 		return nil
 	}
+	n.refuseEndedCAs(p)
 	if err := changes.Keep(ctx); err != nil {
 		return err
 	}
@@ -112,7 +113,7 @@ func (n *node) addUnitDeps(all *agent.Deps, self model.Self, p parts) *etcdchang
 	}
 	unit.OtherChanges = loaded.Pending
 	all.Proxy = unit
-	all.States, all.Unit, all.PortTaken, all.JoinCheck = unit, unit, unit.PortTaken, unit
+	all.States, all.PortTaken, all.JoinCheck = unit, unit.PortTaken, unit
 	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}
 	unit.Version = all.Version
 	next := member.Successor{Dirs: unit.Dirs(), Self: self, Etcd: all.Version, Log: n.log}
@@ -125,7 +126,7 @@ func (n *node) addUnitDeps(all *agent.Deps, self model.Self, p parts) *etcdchang
 	if n.ports != nil { // only the agent opens ports
 		changes.AgentPorts = n.ports.openPorts
 	}
-	all.Changes = changes
+	all.Changes, all.Unit = changes, etcdchange.CheckedUnit{Unit: unit, Changes: changes}
 	return changes
 }
 

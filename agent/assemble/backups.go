@@ -58,6 +58,9 @@ func (n *node) openStore(ctx context.Context, p parts) (*backup.Store, error) {
 	if name := n.cfg.Backup.Encryption.KeyParameter; name != "" {
 		options.Keys.Source = KeyParameter{p.aws.Parameter(name, n.cfg.Certificates.KMSKey), name}
 	}
+	if n.files != nil {
+		options.Keys.Hold = n.files.CheckBackupKeys
+	}
 	options.Reserve = p.unit.Dirs().Reserve
 	options.Mounted = func(ctx context.Context, dir string) error {
 		unit, err := units.MissingMount(ctx, p.conn.BriefState, dir) // this runs for each file

@@ -21,6 +21,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/internal/breakwatch"
 	"github.com/quorumd/quorumd/agent/internal/etcdunit"
+	"github.com/quorumd/quorumd/agent/internal/rollback"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
@@ -116,6 +117,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 	saved, _ := breakwatch.Load(n.store, self.Instance) // ignore the error, because the agent replaces a damaged file
 	once.SetBreaks(saved.Breaks)
 	once.SetBackupKeys(model.BackupKeys{Encrypts: n.cfg.Backup.Encryption.On()})
+	once.SetOutdatedFiles(rollback.Look(n.cfg.StateDir).Outdated())
 	view, decision := once.Examine(ctx)
 	f := doctor.Facts{Platform: n.cfg.Platform, Decision: decision, Certificates: view.Certificates.Value, Now: view.Now}
 	f.AgentWarnings, f.AgentResponds = n.agentWarnings(ctx)

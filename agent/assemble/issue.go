@@ -45,6 +45,7 @@ func (n *node) issuer(ctx context.Context, on platform, image etcdImage) (*issue
 		}
 	}
 	i := issuer.New(cfg)
+	_ = i.Repair() // before the agent trusts any other node; each renewal and each start of etcd reports an error
 	if n.hasMember() {
 		return i, nil
 	}
@@ -68,6 +69,7 @@ func (n *node) issuerConfig(ctx context.Context, on platform) (issuer.Config, er
 	ca, server, peer := c.Files()
 	cfg := issuer.Config{CAFile: ca, ServerFile: server, PeerFile: peer, GatewayFile: c.GatewayFile(), Life: c.Lifetime,
 		Address: on.id.PrivateIP.AsSlice(), Names: names, Group: group, Member: n.hasMember, View: n.view(model.Self{}), Log: n.log}
+	cfg.CopyFile, cfg.CheckStore = issuedCopy(n.cfg.StateDir), func() error { return CheckNotOutdated(n.cfg.StateDir, c.CA) }
 	if aws := on.aws; aws != nil {
 		cfg.Store, cfg.ClockOffset = aws.Parameter(c.CA, c.KMSKey), aws.ClockOffset
 	} else {

@@ -22,6 +22,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/cachange"
 	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/internal/eventsync"
+	"github.com/quorumd/quorumd/agent/internal/rollback"
 	"github.com/quorumd/quorumd/agent/issuer"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
@@ -49,8 +50,10 @@ func RunFromFile(ctx context.Context, cfg config.Config, reload func() (config.C
 	return RunWith(ctx, cfg, Sources{Reload: reload}, b, log)
 }
 
-// Sources let the agent read files again while it runs. Each of them can be nil.
+// Sources let the agent read files again while it runs. Each of them can be zero.
 type Sources struct {
+	// ConfigFile is the absolute path of the configuration. Without it, the agent does not watch its files for a rollback.
+	ConfigFile string
 	// Reload is the parameter of [RunFromFile].
 	Reload func() (config.Config, error)
 	// OwnersURLs returns the values of [config.EtcdListenOptions] for an etcd that has an owner, as far as they are known.
@@ -62,7 +65,7 @@ type Sources struct {
 // RunWith is like [Run], with further sources.
 func RunWith(ctx context.Context, cfg config.Config, s Sources, b Build, log *slog.Logger) error {
 	limitRuntime()
-	n := &node{cfg: cfg, loaded: cfg, reload: s.Reload, ownersURLs: s.OwnersURLs, manifest: s.Manifest, build: b, started: time.Now(), log: log, registry: prometheus.NewRegistry(), store: record.Store{Dir: cfg.StateDir, Memory: &record.Memory{}}}
+	n := &node{cfg: cfg, loaded: cfg, reload: s.Reload, configFile: s.ConfigFile, ownersURLs: s.OwnersURLs, manifest: s.Manifest, build: b, started: time.Now(), log: log, registry: prometheus.NewRegistry(), store: record.Store{Dir: cfg.StateDir, Memory: &record.Memory{}}}
 	err := n.run(ctx)
 	if err != nil && ctx.Err() == nil {
 		n.log.Error("agent stopped", "error", err)
@@ -89,6 +92,9 @@ type node struct {
 	awsRequests *prometheus.CounterVec
 
 	certs member.CertSets
+
+	configFile string
+	files      *rollback.Watch // nil without configFile
 
 	ports      *portKeeper
 	ownersURLs func() []string // see [Sources]
@@ -175,6 +181,7 @@ func (n *node) waitAndRun(ctx context.Context, g *errgroup.Group, rec model.Reco
 		return err
 	}
 	defer conn.Close()
+	n.checkFiles()
 	renewal, err := n.issuer(ctx, on, &etcdunit.Unit{Conn: conn})
 	if err != nil {
 		return err
@@ -249,6 +256,7 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 	}, all)
 	n.watchBreaks(ctx, g, loop, self, p)
 	n.watchBackupKeys(ctx, g, loop)
+	n.watchFiles(ctx, g, loop)
 	n.loop.Store(loop)
 	if mayHaveOwnStore(n.cfg) {
 		g.Go(func() error { n.noteOtherBackups(ctx); return nil })

@@ -17,6 +17,8 @@ type Ring struct {
 	Others []string
 	// Given are further private keys, which only decrypt.
 	Given Keys
+	// Hold returns an error while no new backup may be written, with or without a Source. It can be nil.
+	Hold func() error
 
 	reading sync.Mutex // held while Source is read
 	mu      sync.Mutex // guards last
@@ -51,7 +53,14 @@ const (
 )
 
 // Encrypts reports whether new backups must be encrypted.
-func (r *Ring) Encrypts() bool { return r != nil && r.Source != nil }
+func (r *Ring) Encrypts() bool { return r != nil && r.Source != nil || r.held() != nil }
+
+func (r *Ring) held() error {
+	if r == nil || r.Hold == nil {
+		return nil
+	}
+	return r.Hold()
+}
 
 func (r *Ring) lastReading() reading {
 	r.mu.Lock()
@@ -100,7 +109,7 @@ func (r *Ring) read(ctx context.Context, f Freshness) reading {
 
 // Own returns the public halves of the keys in the source, or why it cannot be read.
 func (r *Ring) Own(ctx context.Context, f Freshness) ([]string, error) {
-	if !r.Encrypts() {
+	if r == nil || r.Source == nil {
 		return nil, nil
 	}
 	l := r.read(ctx, f)
@@ -114,7 +123,10 @@ func (r *Ring) Own(ctx context.Context, f Freshness) ([]string, error) {
 // encryption is off. While the source does not respond, the keys of the last read count. If it has lost its keys,
 // Recipients fails, because no node could read the new backup.
 func (r *Ring) Recipients(ctx context.Context, f Freshness) ([]string, error) {
-	if !r.Encrypts() {
+	if err := r.held(); err != nil {
+		return nil, fmt.Errorf("cannot encrypt: %w", err)
+	}
+	if r == nil || r.Source == nil {
 		return nil, nil
 	}
 	l := r.read(ctx, f)
@@ -127,7 +139,7 @@ func (r *Ring) Recipients(ctx context.Context, f Freshness) ([]string, error) {
 // RecipientsOfLastData is like Recipients, but neither waits nor fails if the ring has ever had a key. The data is
 // about to end, and an operator can have a copy of that key.
 func (r *Ring) RecipientsOfLastData(ctx context.Context) ([]string, error) {
-	if r.Encrypts() {
+	if r.Encrypts() && r.held() == nil {
 		if l := r.lastReading(); l.text != "" {
 			return r.recipientsOf(l.keys), nil
 		}

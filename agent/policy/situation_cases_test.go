@@ -156,6 +156,10 @@ var situationCases = map[string]struct {
 		s.view.Members.Value.Members = s.view.Members.Value.Members[1:]
 		s.view.Outcomes[model.ArchiveData{}.Key()] = model.Outcome{Failures: know.LastingFailures, Ended: t0, LastErr: "read-only file system"}
 	}},
+	"FilesOutdated": {`^ok.*files on this node are older than its saved state, as after a rollback \(/etc/a, /etc/b\)$`, "^Put the newest files back", func(s *scene) {
+		s.view.OutdatedFiles = []string{"/etc/a", "/etc/b"}
+		s.view.Change = model.Observed(model.Change{Pending: []string{"etcd 3.5.35"}, Failure: "the data needs 3.6"}, s.view.Now)
+	}},
 	"ChangeFailed": {`^ok.*etcd has failed with ETCD_LOG_LEVEL on this node \(exit status 1\), and was started as before$`, "^Undo or correct the change", func(s *scene) {
 		s.view.Change = model.Observed(model.Change{Pending: []string{"ETCD_LOG_LEVEL"}, Failure: "exit status 1"}, s.view.Now)
 	}},

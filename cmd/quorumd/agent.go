@@ -3,6 +3,7 @@ package main
 import (
 	"io"
 	"log/slog"
+	"path/filepath"
 
 	"github.com/coreos/go-systemd/v22/journal"
 	"github.com/spf13/cobra"
@@ -33,6 +34,9 @@ Only one agent can use a state_dir. A second one exits with an error.`,
 			logOldNames(log, r.From)
 			logWarnings(log, r)
 			sources := a.ownersSources(r)
+			if sources.ConfigFile, err = filepath.Abs(config.Path(a.configPath, a.environ)); err != nil {
+				return err
+			}
 			sources.Reload = func() (config.Config, error) {
 				now, err := loadFrom(a.configPath, a.environ)
 				return now.Config, err

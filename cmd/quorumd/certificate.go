@@ -171,6 +171,9 @@ func (a *app) issue(ctx context.Context, f certificateFlags) (issuer.Issued, err
 	case ca == "":
 		return issuer.Issued{}, mistake(notSet + ", or its SSM parameter, for example --parameter /quorumd/etcd/ca")
 	case static:
+		if err := assemble.CheckNotOutdated(cfg.StateDir, ca); err != nil {
+			return issuer.Issued{}, err
+		}
 		return issueFromFile(ctx, ca, f)
 	default:
 		return assemble.ClientCertificate(ctx, ca, f.app)

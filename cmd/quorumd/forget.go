@@ -64,6 +64,14 @@ another machine or hypervisor, or have replaced its board (MachineChanged).`,
 	risk: "This disk must have the complete and newest data of its member, and the old machine must never start that member again. " +
 		"With an older copy, the cluster can lose acknowledged writes.",
 	plan: assemble.PlanMove,
+}, {
+	name:  "files",
+	short: "Accept the files that a rollback of the system has brought back",
+	long: `Delete what the agent has saved about the newer files of this node (FilesOutdated). The agent
+then uses the files as they are now. Use this command if you want to keep the earlier
+configuration. Otherwise put the newest files back, which needs no command.`,
+	risk: "The earlier files can accept a CA that you have ended, encrypt the backups with a key that you have replaced, or turn their encryption off.",
+	plan: assemble.PlanAcceptFiles,
 }}
 
 func planForgetVolume(_ context.Context, cfg config.Config, rec model.Record) (func() error, error) {

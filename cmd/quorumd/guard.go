@@ -25,6 +25,8 @@ to start if all of these conditions are true:
     etcd, the directory may also be empty, but only until the next reboot of the machine.
   - Each mount point and symbolic link that has led to this data exists.
   - ETCD_FORCE_NEW_CLUSTER is not set, or there are no other members.
+  - etcd's file of CAs has none that has ended on this node.
+  - etcd's version is not known to be too old for its data.
 
 etcd's unit runs this command before every start (10-quorumd-guard.conf). The command
 needs no agent, no configuration file and no network, and it changes nothing. If etcd is
@@ -38,7 +40,7 @@ Exit codes:
 	}
 	cmd.Flags().StringVar(&stateDir, "state-dir", defaults.StateDir, "the agent's state_dir")
 	cmd.Flags().StringVar(&dataDir, "data-dir", defaults.Etcd.DataDir, "etcd's data directory, if the agent has not saved its path")
-	cmd.RunE = func(*cobra.Command, []string) error {
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		// Ignore the configuration file, because an error in it must not prevent etcd from starting.
 		cfg, _, err := config.Parse("environment", nil, a.environ)
 		if err != nil {
@@ -58,6 +60,9 @@ Exit codes:
 			return fmt.Errorf("etcd is not allowed to start: %w", err)
 		}
 		if err := store.EtcdAllowed(here, boot, data); err != nil {
+			return fmt.Errorf("etcd is not allowed to start: %w", err)
+		}
+		if err := assemble.CheckRollback(cmd.Context(), store, dirs); err != nil {
 			return fmt.Errorf("etcd is not allowed to start: %w", err)
 		}
 		return store.CheckForced(a.environ)

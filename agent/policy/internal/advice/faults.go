@@ -24,7 +24,7 @@ import (
 func (a *Adviser) OwnFault(s model.Summary) model.Fault {
 	// A low quota comes before the advice for a full database, which would be to delete etcd's history.
 	f := cmp.Or(a.OutdatedFault(), a.dataFault(s), runsWithChange(a.Pass, model.BlocksData, restart.LowQuota(a.Pass)), a.memberFault(s), changeFault(a.Pass), a.updateFault(s))
-	if f.Urgency != model.NoFault {
+	if f = orRollback(a.Pass, f); f.Urgency != model.NoFault {
 		f.Step = f.Step.On(a.View.Self.Instance)
 	}
 	if seen := localTrouble(a.Pass); f.Urgency <= model.BlocksUpdates {

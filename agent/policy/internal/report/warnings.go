@@ -57,6 +57,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	}
 	advice.LinkWarnings(p, w)
 	advice.UnstableWarning(p, w)
+	advice.RollbackWarning(p, w)
 	advice.ChangeWarning(p, w)
 	trouble.Warnings(p, w)
 	advice.BreakWarning(p, w)

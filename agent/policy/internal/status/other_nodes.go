@@ -79,6 +79,12 @@ func faultOf(reasons ...model.Reason) condition {
 	return both(faultComesFirst(model.BlocksMember), func(a *adviser) bool { return slices.Contains(reasons, a.faults[0].Reason) })
 }
 
+func rollbackComesFirst(a *adviser) bool {
+	return faultComesFirst(model.BlocksUpdates)(a) && isRollback(a.faults[0])
+}
+
+func isRollback(f nodeFault) bool { return string(f.Reason) == problem.FilesOutdated.Reason }
+
 // urgencyToReplace returns how urgent a fault must be to come before a match.
 func urgencyToReplace(m match) model.Urgency {
 	switch m.reason {

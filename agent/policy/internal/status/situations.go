@@ -73,6 +73,7 @@ var situations = []Situation{
 	signs(problem.ClockWrong),
 
 	// A node publishes its fault, or its opinion.
+	{problem.FilesOutdated, rollbackComesFirst, faultCause, faultStep},
 	{problem.DataNotMounted, faultOf(model.AwaitMount), mountCause, faultStep},
 	{problem.UnitKeepsFailing, faultOf(model.WarnEtcdFailing, model.WarnEtcdImageFailing, model.StartingEtcd), faultCause, faultStep},
 	{problem.CertificateUnusable, faultOf(model.WarnCertificateRejected, model.WarnCertificateInvalid, model.WarnCertificateExpiring), faultCause, faultStep},

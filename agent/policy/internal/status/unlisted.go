@@ -17,7 +17,7 @@ func hasUnlistedVoter(a *adviser) bool { return a.unlistedVoter() != "" && a.sta
 
 // unlistedVoter returns the first node that quorumd remove would accept, or "".
 func (a *adviser) unlistedVoter() model.InstanceID {
-	if advice.HasOldList(a.Pass) {
+	if advice.HasOldList(a.Pass) || slices.ContainsFunc(a.faults, isRollback) { // a rollback can bring back a shorter list
 		return ""
 	}
 	for _, m := range leave.Removable(a.Pass) {
