@@ -45,9 +45,12 @@ func startCALab(t *testing.T, machines byte, settings ...string) caLab {
 // offerAgent serves the agent's binary on each machine, and returns the flags that name it. Otherwise each
 // command would pack that binary into the script again.
 func (l caLab) offerAgent() (flags string) {
-	const address = "127.0.0.1:8000"
 	agent, err := buildAgent()
 	l.must(err)
+	return l.offerBinary(agent, "127.0.0.1:8000")
+}
+
+func (l caLab) offerBinary(agent, address string) (flags string) {
 	hash, err := sum(agent)
 	l.must(err)
 	for _, m := range l.all {

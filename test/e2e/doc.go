@@ -79,6 +79,9 @@
 // off. They judge by the certificates that connect. TestStaticCARandom (make package-check) takes the steps in
 // random orders. TestJoinWithExpiredCertificates restores a backup after the agents' certificates have expired.
 //
+// The tests TestRollback... boot machines with an earlier /etc: from before a new CA, from an earlier release without
+// encrypted backups, and with an older etcd.
+//
 // These tests run each command that quorumd status can advise, as it is printed and on the node that it
 // names. TestRefusals and TestWrongEtcd also do that. Package advicecoverage fails if a command has no test.
 //
