@@ -25,7 +25,7 @@ const turns = time.Hour
 var weekly = regexp.MustCompile(`^(?:([A-Za-z,.]+) )?\*-\*-\* (\d\d:\d\d):\d\d(?: (\S+))?$`)
 
 // windowsOfUpdater returns nil if no window is equal, as for a monthly timer.
-func (r rebooters) windowsOfUpdater(ctx context.Context, timer, at string) (windows []string) {
+func (r rebooters) windowsOfUpdater(ctx context.Context, timer, at string, after time.Duration) (windows []string) {
 	s, _ := r.schedule(ctx, timer) // after an error, the advice has no times of the timer
 	if at != "" && len(s.Calendar) == 0 {
 		return []string{window("", at, turns, r.localZone())}
@@ -38,7 +38,12 @@ func (r rebooters) windowsOfUpdater(ctx context.Context, timer, at string) (wind
 		if m == nil || at != "" { // the day of a reboot at a fixed time depends on when the update ends
 			return nil
 		}
-		windows = append(windows, window(strings.ReplaceAll(m[1], "..", "-"), m[2], s.Delay+turns, cmp.Or(m[3], r.localZone())))
+		update, _ := time.Parse("15:04", m[2]) // systemd has checked it
+		start := update.Add(after)
+		if isOtherWeekday := m[1] != "" && start.Day() != update.Day(); isOtherWeekday {
+			return nil
+		}
+		windows = append(windows, window(strings.ReplaceAll(m[1], "..", "-"), start.Format("15:04"), s.Delay+turns, cmp.Or(m[3], r.localZone())))
 	}
 	return windows
 }

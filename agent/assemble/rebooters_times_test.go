@@ -91,6 +91,7 @@ func TestRebootSettings(t *testing.T) {
 	for name, c := range map[string]struct{ active, calendar, file, text, want string }{
 		"apt at a time":      {aptTimer, "", aptFile, aptReboots + atTwo, `"mon-sun 02:00 1h Europe/Berlin"; then set \S+Reboot "false"; in /` + aptFile + "$"},
 		"apt at once":        {aptTimer, "", aptFile, aptReboots, `"mon-sun 06:00 2h Europe/Berlin"`},
+		"apt with a delay":   {aptTimer, "", aptFile, aptReboots + strings.Replace(atTwo, "02:00", "+30", 1), `"mon-sun 06:30 2h `},
 		"apt once a week":    {aptTimer, "Sun *-*-* 01:30:00", aptFile, aptReboots + atTwo, byHand},
 		"apt with a scope":   {aptTimer, "", aptFile, aptUpgrades + "unattended-upgrade {\n  automatic-reboot yes;\n};", "^unattended-upgrades reboots"},
 		"apt with a comment": {aptTimer, "", aptFile, aptUpgrades + "/*\n" + aptReboots + "*/", ""},

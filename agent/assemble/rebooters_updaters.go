@@ -37,7 +37,7 @@ func (r rebooters) findUpdaters(ctx context.Context) (found []model.Rebooter, er
 			found = append(found, model.Rebooter{Unit: timer, Why: fmt.Sprintf("it is unknown whether %s reboots this machine: %v", u.name, readErr), Do: "correct the file"})
 		default:
 			found = append(found, model.Rebooter{Unit: timer, Why: u.name + " reboots this machine without checking etcd's quorum",
-				Do: firstInConfig(r.takeOver(ctx, u, timer, settings.At)...) + fmt.Sprintf("set %s in %s", u.off, settings.File)})
+				Do: firstInConfig(r.takeOver(ctx, u, timer, settings)...) + fmt.Sprintf("set %s in %s", u.off, settings.File)})
 		}
 	}
 	return found, nil
@@ -53,9 +53,9 @@ func (r rebooters) firstActive(ctx context.Context, timers []string) (string, er
 }
 
 // takeOver returns the changes of quorumd.yaml with which the agent reboots in the place of an updater.
-func (r rebooters) takeOver(ctx context.Context, u updater, timer, at string) (steps []string) {
+func (r rebooters) takeOver(ctx context.Context, u updater, timer string, settings host.AutoReboot) (steps []string) {
 	if len(r.reboot.Windows) == 0 {
-		steps = append(steps, setWindows(r.windowsOfUpdater(ctx, timer, at)))
+		steps = append(steps, setWindows(r.windowsOfUpdater(ctx, timer, settings.At, settings.After)))
 	}
 	if r.reboot.Strategy == string(model.StrategyOff) {
 		steps = append(steps, "set reboot.strategy to lock")

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -22,6 +23,8 @@ type AutoReboot struct {
 	File string
 	// At is the local time of the reboot, such as 02:00. It is empty if the reboot follows the update.
 	At string
+	// After is the time between the update and such a reboot.
+	After time.Duration
 }
 
 // The timer of unattended-upgrades, and its setting for reboots.
@@ -104,6 +107,8 @@ func (a *Apt) read(ctx context.Context, files []string) (r AutoReboot, err error
 	r.Timers = []string{aptTimer}
 	if strings.Contains(values["at"], ":") { // the other forms are "now" and "+MINUTES"
 		r.At = values["at"]
+	} else if minutes, err := strconv.ParseUint(strings.TrimPrefix(values["at"], "+"), 10, 16); err == nil {
+		r.After = time.Duration(minutes) * time.Minute
 	}
 	return r, nil
 }
