@@ -27,10 +27,11 @@ type hostUsage struct {
 	agentPID, etcdPID int
 }
 
-// usageScript prints the fields of a hostUsage. /proc/PID/stat counts in hundredths of a second.
+// usageScript prints the fields of a hostUsage, with the agent's journalctl. /proc/PID/stat counts in hundredths of a second.
 const usageScript = `agent=$(systemctl show --value --property=MainPID quorumd); etcd=$(pidof etcd); echo $agent $etcd
-for p in $agent $etcd; do awk '{print ($14+$15+$16+$17)/100}' /proc/$p/stat; done
-awk '/^(RssAnon|RssShmem|VmPTE):/ {kept += $2} /^VmRSS:/ {all = $2} END {print kept, all}' /proc/$agent/status`
+family="$agent $(grep -ls "^PPid:.$agent$" /proc/[0-9]*/status | cut -d/ -f3)"
+for pids in "$family" $etcd; do awk '{sum += $14+$15+$16+$17} END {print sum/100}' $(printf '/proc/%s/stat ' $pids); done
+awk '/^(RssAnon|RssShmem|VmPTE):/ {kept += $2} /^VmRSS:/ {all += $2} END {print kept, all}' $(printf '/proc/%s/status ' $family)`
 
 // TestIdleHosts boots the user data of quorumd init, and measures the idle agents for test/bench.
 func TestIdleHosts(t *testing.T) {
