@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os/exec"
 	"slices"
 	"strings"
@@ -80,11 +81,24 @@ func readJournal(ctx context.Context, unit string, flags ...string) (string, err
 	flags = append([]string{"--unit=" + unit, "--quiet", "--no-pager"}, flags...)
 	cmd := exec.CommandContext(ctx, "journalctl", flags...)
 	cmd.WaitDelay = time.Second
-	out, err := cmd.Output()
-	if err != nil {
+	var out cappedOutput
+	cmd.Stdout = &out
+	if err := cmd.Run(); err != nil && !out.isFull() {
 		return "", fmt.Errorf("run journalctl: %w", err)
 	}
-	return string(out), nil
+	return out.text.String(), nil
+}
+
+// cappedOutput ends a program that prints too much. It has room for linesRead of journald's longest lines.
+type cappedOutput struct{ text strings.Builder }
+
+func (c *cappedOutput) isFull() bool { return c.text.Len() > 10<<20 }
+
+func (c *cappedOutput) Write(p []byte) (int, error) {
+	if c.isFull() {
+		return 0, io.ErrShortWrite
+	}
+	return c.text.Write(p)
 }
 
 // lastLines returns the last lines that are not routine. A line that repeats appears only once.
