@@ -28,7 +28,9 @@ func (a *Agent) observeLocalEtcd(ctx context.Context) {
 		return
 	}
 	p, at := model.LocalEtcd{}, began
-	if h := v.LocalHealth; h.Known() && h.Value.Serves && began.Sub(h.At) <= idleEvery+probeTimeout {
+	// After a quick restart, the last probe is that of the old process. The new one would count as one that has responded.
+	isStarting := v.Unit.Value.Active == "activating"
+	if h := v.LocalHealth; serves(h) && !isStarting && began.Sub(h.At) <= idleEvery+probeTimeout {
 		at = h.At
 		p = fromHealth(h.Value)
 	} else {
