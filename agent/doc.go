@@ -55,7 +55,8 @@
 //
 //	agent/internal/etcdunit          configures, starts and stops etcd's unit; finds and archives its data
 //	agent/internal/etcdchange        applies a new version or new settings, and falls back
-//	agent/internal/sampler           reads the member's vital signs, and why etcd has ended
+//	agent/internal/sampler           reads the member's vital signs, its log, and why it has ended
+//	agent/internal/logline           which messages of etcd's log are fixed, and which are routine
 //	agent/internal/breakwatch        saves that the data went back, until an operator settles it
 //	agent/member                     defragments the member, checks its certificates, and builds a new cluster
 //	agent/etcd                       the etcd client: members, health and the lock

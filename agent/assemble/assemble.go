@@ -68,6 +68,9 @@ func (n *node) addMemberDeps(ctx context.Context, all *agent.Deps, self model.Se
 		return nil
 	}
 	n.refuseEndedCAs(p)
+	if s, ok := all.Vitals.(*sampler.Sampler); ok {
+		s.FollowJournal(ctx)
+	}
 	if err := changes.Keep(ctx); err != nil {
 		return err
 	}

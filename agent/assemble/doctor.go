@@ -1,6 +1,7 @@
 package assemble
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,8 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/breakwatch"
 	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/internal/rollback"
+	"github.com/quorumd/quorumd/agent/internal/sampler"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
@@ -77,6 +80,9 @@ func ExamineWith(ctx context.Context, cfg config.Config, s Sources, b Build) ([]
 	found := doctor.Examine(f)
 	for i := range found {
 		found[i].Journal = JournalOf(ctx, cfg, found[i].Word)
+		if w := (model.Warning{Name: found[i].Word, Detail: found[i].Detail}); warn.RelaysLog(w) {
+			found[i].Journal = []string{cmp.Or(sampler.WholeLine(ctx, cfg.Etcd.Unit, w), "the local etcd has not logged this recently")}
+		}
 	}
 	return found, nil
 }

@@ -24,3 +24,17 @@ func TestAcceptedWarnings(t *testing.T) {
 		}
 	}
 }
+
+func TestAcceptedMessage(t *testing.T) {
+	for entry, want := range map[string]string{
+		`etcdwarns = "invalid auth token"`: "[EtcdWarns=invalid auth token] <nil>",
+		"invalid auth token":               `write "EtcdWarns=invalid auth token"`,
+		"EtcdWarns=":                       "copy the words",
+		"DiskSlow=a b":                     "takes no message",
+	} {
+		c, _, err := Parse("q.yaml", []byte("accepted_warnings:\n- "+entry), nil)
+		if got := fmt.Sprint(c.AcceptedWarnings, err); !strings.Contains(got, want) {
+			t.Errorf("%s gives %s, want %s", entry, got, want)
+		}
+	}
+}

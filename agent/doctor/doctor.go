@@ -44,7 +44,8 @@ type Finding struct {
 	Detail string `json:"detail"`
 	// Accepted is set for a warning that the configuration accepts. It can still be a failure.
 	Accepted bool `json:"accepted,omitempty"`
-	// Journal has the last lines of the journal, if the finding is about a unit that fails.
+	// Journal has the last lines of the journal, if the finding is about a unit that fails, or the line of etcd's
+	// log that it quotes.
 	Journal []string `json:"journal,omitempty"`
 }
 
@@ -127,7 +128,7 @@ func Examine(f Facts) []Finding {
 		if w.Name == model.WarnBackupKeyMissing && f.Encryption.Key != nil { // the finding below says more
 			continue
 		}
-		out = append(out, Finding{Word: w.Name, Failed: f.isFailure(w), Detail: w.Detail, Accepted: warn.IsAccepted(f.Accepted, w.Name)})
+		out = append(out, Finding{Word: w.Name, Failed: f.isFailure(w), Detail: w.Detail, Accepted: warn.Accepts(f.Accepted, w)})
 	}
 	addClosedPorts(adviceFor(f.Platform), f.Address, f.Hosts, add)
 	out = append(out, f.PortsLeft...)

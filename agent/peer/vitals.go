@@ -47,6 +47,8 @@ type Vitals struct {
 
 	Clients Clients `json:"clients,omitzero"`
 	Growth  *Growth `json:"growth,omitempty"`
+
+	Log LogSigns `json:"log,omitzero"`
 }
 
 // Room is a number of bytes or inodes.
@@ -121,7 +123,7 @@ func fromVitals(v model.Vitals, age time.Duration) *Vitals {
 		RoundTripSeconds: fromSign(v.Network.RoundTrip, time.Duration.Seconds), Loss: fromSign(v.Network.Loss, unchanged),
 		LossTo: v.Network.LossTo, LosesLarge: v.Network.LosesLarge,
 		ClosedPeerPorts: v.Network.ClosedPeerPorts, ClosedClientPorts: v.Network.ClosedClientPorts,
-		Clients: fromClients(v.Clients), Growth: fromSign(v.Growth, fromGrowth),
+		Clients: fromClients(v.Clients), Growth: fromSign(v.Growth, fromGrowth), Log: fromLogSigns(v.Log),
 	}
 }
 
@@ -159,7 +161,7 @@ func (s Status) vitals() *model.VitalsReport {
 			MemoryWait: toSign(w.MemoryWait, share), MemoryLimit: w.MemoryLimit},
 		Network: model.NetworkSigns{RoundTrip: toSign(w.RoundTripSeconds, validSpan), Loss: toSign(w.Loss, share), LosesLarge: validNodes(w.LosesLarge),
 			ClosedPeerPorts: validNodes(w.ClosedPeerPorts), ClosedClientPorts: validNodes(w.ClosedClientPorts)},
-		Clients: w.Clients.signs(), Growth: toSign(w.Growth, Growth.sign),
+		Clients: w.Clients.signs(), Growth: toSign(w.Growth, Growth.sign), Log: w.Log.signs(),
 	}
 	if len(w.LossTo) > 0 && len(w.LossTo) <= maxNodes {
 		v.Network.LossTo = map[model.InstanceID]float64{}

@@ -26,6 +26,7 @@ func TestVitals(t *testing.T) {
 		Clients: model.ClientSigns{Delay: model.Measured(s), SlowFor: 17 * s, Now: model.Measured(model.Loads{1, 2, 3, 4, 5, 6, 7.5}), Usual: model.Measured(model.Loads{}),
 			Refusals: model.Refusals{Kind: model.RefusedLease, For: 20 * s, Revisions: 21}, Deletion: model.Deletion{Keys: 22, Of: 23, Ago: 24 * s}},
 		Growth: model.Measured(model.Growth{Rate: 18, Left: 19 * s, Fills: true, By: model.FillingHistory}),
+		Log:    model.LogSigns{Repeated: []model.RepeatedMessage{{Message: "invalid auth token", Count: 20, For: 21 * s}}, LastOfStart: "opened backend db", StartHangsFor: 22 * s},
 	}
 	v := view()
 	if got := FromPass(v, decision(), Identity{}).Peer().Vitals; got != nil {

@@ -114,6 +114,13 @@ var situationCases = map[string]struct {
 		s.lasts(2 * time.Minute)
 	}},
 	"PeerPortBlocked": {`^ok.*the peer port of i-3 does not accept connections`, `^Allow etcd's peer port`, func(s *scene) { s.closesThird(); s.lasts(time.Minute) }},
+	"EtcdStartHangs": {`^at-risk.*: the start of etcd on i-3 hangs at "opened backend db" \(for about 1m0s\)$`, `run on i-3: quorumd doctor$`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) {
+			v.Log = model.LogSigns{LastOfStart: "opened backend db", StartHangsFor: time.Minute}
+		})
+		s.thirdIs(know.Starting)
+		s.thirdHolds(model.LockForRestart)
+	}},
 	"MemberCutOff": {`^at-risk.*i-3 gets no messages from the other members`, `^The cause is unknown`, func(s *scene) {
 		s.thirdIs(know.Leaderless)
 		s.lasts(time.Minute)

@@ -133,6 +133,8 @@ const (
 	wentBack          = "the-data-went-back"
 	memberDown        = "a-member-is-down"
 	noStart           = "etcd-does-not-start"
+	startHangs        = "the-start-of-etcd-hangs"
+	keepsWarning      = "etcd-keeps-logging-a-warning"
 	diskFull          = "a-disk-is-full"
 	diskFails         = "a-disk-fails"
 	diskSlow          = "a-disk-is-slow"

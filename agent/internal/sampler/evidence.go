@@ -1,11 +1,11 @@
 package sampler
 
 import (
-	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/internal/logline"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/units"
 )
@@ -104,8 +104,6 @@ var causeBySystemd, causeByWrapper, causeByEtcd = matcher(systemdTexts), matcher
 var (
 	// plainEnd matches how Go's runtime and its package flag end a program.
 	plainEnd = regexp.MustCompile(`^panic: |^fatal error: |` + flagErrors)
-	// consoleLine matches etcd's console format: the time, the level, the logger and the caller, the message, and the fields.
-	consoleLine = regexp.MustCompile(`^\d{4}-\S+\t([a-z]+)\t(?:\S+\t)*?\S+\.go:\d+\t([^\t]*)\t?(.*)`)
 	// fixedText matches a message that has no room for a path, an address or a key. etcd puts those into other fields.
 	fixedText = regexp.MustCompile(`^[A-Za-z][a-zA-Z-]{0,19}([,;:]? [a-zA-Z-]{1,20}){1,12}$`)
 )
@@ -113,13 +111,13 @@ var (
 // evidenceIn tells etcd's lines from a wrapper's by their form, because both reach the journal through one stream.
 // It ignores etcd's other warnings and errors, because any client can cause some of them.
 func evidenceIn(line units.JournalEntry) evidence {
-	entry, isLog := parseLog(line.Text)
+	entry, isLog := logline.Parse(line.Text)
 	switch {
 	case line.BySystemd:
 		return evidence{source: systemd, cause: causeBySystemd(line.Text)}
-	case isLog && entry.endsEtcd():
-		return evidence{etcdLog, causeByEtcd(entry.Msg + ": " + entry.Error), fixedText.FindString(entry.Msg)}
-	case isLog:
+	case isLog && endsEtcd(entry):
+		return evidence{etcdLog, causeByEtcd(entry.Message + ": " + entry.Cause()), fixedText.FindString(entry.Message)}
+	case isLog, strings.HasPrefix(line.Text, "{"):
 		return evidence{source: noSource}
 	case plainEnd.MatchString(line.Text):
 		return evidence{source: etcdPlain, cause: causeByEtcd(line.Text)}
@@ -127,19 +125,6 @@ func evidenceIn(line units.JournalEntry) evidence {
 	return evidence{source: wrapper, cause: causeByWrapper(line.Text)}
 }
 
-// logEntry is a line of etcd's log.
-type logEntry struct{ Level, Msg, Error string }
-
-func (e logEntry) endsEtcd() bool {
-	return e.Level == "fatal" || e.Level == "panic" || e.Msg == "failed to verify flags"
-}
-
-// parseLog reads both formats of etcd's log. It ignores errors, because the journal splits a long line.
-func parseLog(text string) (e logEntry, isLog bool) {
-	if m := consoleLine.FindStringSubmatch(text); m != nil {
-		_ = json.Unmarshal([]byte(m[3]), &e)
-		return logEntry{m[1], m[2], e.Error}, true
-	}
-	_ = json.Unmarshal([]byte(text), &e)
-	return e, strings.HasPrefix(text, "{")
+func endsEtcd(l logline.Line) bool {
+	return l.Level == "fatal" || l.Level == "panic" || l.Message == "failed to verify flags"
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/logline"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/units"
 )
@@ -78,7 +79,7 @@ const stoppedByOwner = "stopped by a signal"
 // lastWords returns the newest ones, or zero. The newest log can be that of the next run already.
 func (p pod) lastWords() lastWords {
 	for _, path := range p.logs[:min(2, len(p.logs))] {
-		if w := lastWordsIn(tailOf(path)); !w.at.IsZero() {
+		if w := lastWordsIn(tailOf(path, tailSize)); !w.at.IsZero() {
 			return w
 		}
 	}
@@ -89,14 +90,14 @@ func (p pod) lastWords() lastWords {
 const tailSize = 512 << 10
 
 // tailOf returns the end of a file, or "" after an error.
-func tailOf(path string) string {
+func tailOf(path string, size int64) string {
 	f, err := os.Open(path)
 	if err != nil {
 		return ""
 	}
-	defer f.Close()                      // ignore the error, because the file was only read
-	_, _ = f.Seek(-tailSize, io.SeekEnd) // a shorter file is read from its beginning
-	text, _ := io.ReadAll(io.LimitReader(f, tailSize))
+	defer f.Close()                  // ignore the error, because the file was only read
+	_, _ = f.Seek(-size, io.SeekEnd) // a shorter file is read from its beginning
+	text, _ := io.ReadAll(io.LimitReader(f, size))
 	return string(text)
 }
 
@@ -106,7 +107,7 @@ func lastWordsIn(log string) (w lastWords) {
 	for line := range strings.Lines(log) {
 		at, text := parsePodLine(line)
 		if strings.Contains(text, "received signal") {
-			if entry, _ := parseLog(text); entry.Msg == "received signal; shutting down" {
+			if entry, _ := logline.Parse(text); entry.Message == "received signal; shutting down" {
 				return lastWords{at: at, exit: model.Exit{Status: stoppedByOwner}}
 			}
 		}

@@ -35,6 +35,7 @@ type Sampler struct {
 	process processReader
 	exits   exitReader
 	ports   portChecker
+	log     logReader
 
 	dirs      dirsFinder
 	checkDisk unblock.Call[datadir.DiskCheck]
@@ -58,6 +59,7 @@ func (r *Sampler) Sample(ctx context.Context, v *model.View) vitals.Sample {
 	r.addAccepts(ctx, &s, v)
 	r.ports.add(ctx, &s, v)
 	r.exits.add(ctx, &s, r.Unit.Config.Unit, exits)
+	r.log.add(ctx, &s, v, logPlace{r.Unit.Config.Unit, r.exits.pod.last.podLogs}, r.dirs.found.Data)
 	return s
 }
 

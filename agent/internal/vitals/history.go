@@ -19,6 +19,7 @@ type History struct {
 	network               network
 	clients               clients
 	growth                growth
+	messages              messages
 }
 
 // Add takes the next sample, and returns the vital signs at its time.
@@ -27,7 +28,7 @@ func (h *History) Add(s Sample) model.Vitals {
 		*h = History{last: Sample{Crashes: h.last.Crashes, FailedStarts: h.last.FailedStarts}}
 	}
 	v := model.Vitals{Member: s.Member, Sync: h.syncs.add(s), Disk: s.Disk, Lag: h.lag.add(s), Elections: h.elections.add(s),
-		Exits: h.addExits(s), Files: s.Files, Network: h.network.add(s), Growth: h.growth.add(s)}
+		Exits: h.addExits(s), Files: s.Files, Network: h.network.add(s), Growth: h.growth.add(s), Log: h.messages.add(s)}
 	v.Clients = h.clients.add(s, v.Network.RoundTrip.Value)
 	if !s.Planned {
 		v.Accepts = s.Accepts

@@ -33,6 +33,7 @@ type Sample struct {
 	// Crashes and FailedStarts are totals that only grow. LastExit is the newest of these exits.
 	Crashes, FailedStarts int
 	LastExit              model.Exit
+	Log                   Log
 
 	Files   model.Sign[model.OpenFiles]
 	Accepts model.Sign[bool]

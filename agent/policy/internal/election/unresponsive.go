@@ -120,6 +120,8 @@ func restartBlocker(p *know.Pass, lastRestart model.Outcome, counted bool) (mode
 	switch {
 	case !counted && alone != nil && alone.Restarts >= p.Config.Force.MaxAttempts:
 		ver = model.Verdict{Reason: model.AttemptsExhausted, Detail: fmt.Sprintf("the agent has already restarted etcd %d times", alone.Restarts)}
+	case stillStarts(p):
+		ver = model.Verdict{Reason: model.EtcdUnresponsive, Detail: "etcd's log shows that it still starts, so a restart would only begin that again"}
 	case p.NoSpace():
 		return model.Verdict{Reason: model.EtcdUnresponsive, Detail: "the agent does not restart etcd, because the lock cannot be written while a database is full (NOSPACE)"}, true
 	// The agent counts its restarts in the saved record. If it cannot save the record, it does not
@@ -137,6 +139,12 @@ func restartBlocker(p *know.Pass, lastRestart model.Outcome, counted bool) (mode
 		ver.Action = h.Release()
 	}
 	return disrupt.WithFreshLock(p, ver), true
+}
+
+// stillStarts covers a unit that systemd calls active before etcd is ready. A frozen process does need a restart.
+func stillStarts(p *know.Pass) bool {
+	signs := p.View.Vitals
+	return signs.Value.Log.LastOfStart != "" && signs.Value.Process.FrozenFor == 0 && signs.Fresh(p.Now, p.Config.StaleAfter)
 }
 
 // othersNeedMember returns why the other voters could lose their leader while this node's member

@@ -9,7 +9,7 @@ import (
 // page, the journal and the metrics get only the first result, so none of them needs a filter.
 func SplitQuiet(cfg model.Config, all []model.Warning) (shown, quiet []model.Warning) {
 	for _, w := range all {
-		if w.Dormant || warn.IsAccepted(cfg.AcceptedWarnings, w.Name) {
+		if w.Dormant || warn.Accepts(cfg.AcceptedWarnings, w) {
 			quiet = append(quiet, w)
 		} else {
 			shown = append(shown, w)

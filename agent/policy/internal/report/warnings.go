@@ -81,6 +81,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	backupRoomWarning(p, w)
 	v2Warning(p, w)
 	recovery.RecoveredWarning(p, w)
+	trouble.LogWarnings(p, w)
 	return w.All
 }
 

@@ -63,6 +63,7 @@ var situations = []Situation{
 	signs(problem.PacketLoss),
 	signs(problem.NetworkSlow),
 	signs(problem.PeerPortBlocked),
+	signs(problem.EtcdStartHangs),
 	signs(problem.MemberCutOff),
 	signs(problem.NoNewConnections),
 	signs(problem.ClientPortBlocked),

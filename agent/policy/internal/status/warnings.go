@@ -6,7 +6,9 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
+	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // This file puts the warnings into the order of the situations. Each situation comes before each warning, and
@@ -18,7 +20,7 @@ func byWeight(warnings []model.Warning) []model.Warning {
 }
 
 // withWarnings gives both lines to the first warning if the match has nothing to do. It also adds each warning about an
-// outage to the first line, unless that line already says that etcd is down.
+// outage to the first line, unless that line already says that etcd is down. etcd's own words also come before a wait or a search.
 func (a *adviser) withWarnings(m match, warnings []model.Warning) (match, Situation) {
 	row := a.table[m.row]
 	warnings = byWeight(warnings)
@@ -34,6 +36,13 @@ func (a *adviser) withWarnings(m match, warnings []model.Warning) (match, Situat
 		first := warnings[0]
 		m.reason, m.text, m.step = model.Reason(first.Name), causes(first.Name), a.stepFor(first)
 		row = Situation{Problem: &problem.Problem{Name: problem.OnlyWarning, Runbook: cmp.Or(problem.Warning(first.Name).RunbookOn(a.Config.Platform.Words), row.Runbook)}}
+	} else if w, found := know.First(warnings, warn.RelaysLog); found && (m.step.Kind == model.StepWait || problem.LacksCause(m.step.Words, a.Config.Platform.Words)) {
+		text := say.Join(w.Cause, m.text)
+		if m.step.Kind == model.StepWait { // the message must not look like the cause of a reboot or an election
+			text = say.Join(m.text, w.Cause)
+		}
+		m.text, m.step = text, w.Step
+		row = Situation{Problem: &problem.Problem{Name: row.Name, Runbook: problem.Warning(w.Name).Runbook}}
 	}
 	named := []string{string(m.reason)}
 	for _, w := range warnings {

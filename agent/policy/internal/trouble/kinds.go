@@ -86,6 +86,7 @@ var kinds = []kind{
 	{Problem: problem.PacketLoss, effect: know.Slows, warns: true, finds: losesPackets, after: unlessDown},
 	{Problem: problem.NetworkSlow, effect: know.Slows, warns: true, finds: slowNetwork, after: unlessDown},
 	{Problem: problem.PeerPortBlocked, effect: know.Slows, warns: true, finds: closedPeerPort, after: lasting(10 * time.Second)},
+	{Problem: problem.EtcdStartHangs, effect: know.Stops, finds: hangingStart, isSymptom: true},
 	{Problem: problem.MemberCutOff, effect: know.Slows, finds: noLinks, after: lasting(15 * time.Second), isSymptom: true},
 	{Problem: problem.NoNewConnections, effect: know.Slows, warns: true, shows: refusesConnections, unfit: always, isSymptom: true},
 	{Problem: problem.ClientPortBlocked, effect: know.Slows, warns: true, finds: closedClientPort, after: lasting(25 * time.Second), isSymptom: true, isLocal: true},
