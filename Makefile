@@ -174,6 +174,7 @@ etcd-versions:
 		test/etcd/build.sh $$v || exit 1; \
 		echo "etcd $$v:"; $(TEST) -vet=off -count=1 $(only) $(or $(PACKAGES),./agent/etcd/...) -etcd $$v || exit 1; \
 		$(TEST) -vet=off -count=1 ./agent/internal/etcdunit -run TestSettingsWithEtcd -etcd-upgrade $$v,3.6 -etcd $$v || exit 1; \
+		$(TEST) -vet=off -count=1 ./agent/internal/sampler -run TestLogOfRealEtcd -etcd $$v || exit 1; \
 		$(TEST) -vet=off -count=1 $(lanes) ./agent/internal/backupjobs -run TestLog -etcd $$v || exit 1; \
 		$(TEST) -vet=off -count=1 $(lanes) ./agent/internal/gateway ./test/gateway -etcd $$v || exit 1; \
 	done
@@ -243,7 +244,7 @@ systems-check: etcds
 .PHONY: clients
 clients: etcd
 	@test/world/clients/prepare.sh >/dev/null || { test $$? = 3; exit; }; \
-	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 40m -v $(or $(only),-run '^TestClients') ./test/e2e -stages '$(STAGES)'
+	$(TEST) $(TAGS),e2e,systems -count=1 -timeout $(if $(STEADY),0,40m) -v $(or $(only),-run '^TestClients') ./test/e2e -stages '$(STAGES)' -steady $(or $(STEADY),0)
 
 # Lets two real Prometheus servers watch a cluster through 40 minutes of events, for two seeds at the same time.
 # SCENES selects some of the events. For example: make soak RUN=TestSoak/1 SCENES=spot,majority

@@ -35,6 +35,7 @@ var allStages = []stage{
 	{name: "defrag", run: (*applications).defragAll},
 	{name: "recovery", run: (*applications).recoverFromLoss, outage: true},
 	{name: "reboots", run: (*applications).rebootAll},
+	{name: "steady", run: (*applications).staySteady},
 }
 
 // TestClients runs real clients with the settings of docs/clients.md while the cluster changes. They know only the
@@ -58,14 +59,15 @@ func TestClients(t *testing.T) {
 	if selected[0].name == "certificates" {
 		a.issueCertificates(ctx, firstLifetime)
 	} else {
-		a.issueCertificates(ctx, time.Hour)
+		a.issueCertificates(ctx, time.Hour+*steadyFor)
 	}
 	a.start(ctx)
 	for _, s := range selected {
-		f.step(s.name, 2*forOneChange, func(ctx context.Context) {
+		f.step(s.name, 2*forOneChange+*steadyFor, func(ctx context.Context) {
 			s.run(a, ctx)
 			f.Settle(ctx)
 			a.check(s)
+			a.checkNothingRelayed(ctx, s)
 		})
 	}
 }
@@ -77,7 +79,7 @@ func selectStages(t *testing.T) []stage {
 	names := strings.Split(*stages, ",")
 	selected := slices.DeleteFunc(slices.Clone(allStages), func(s stage) bool { return !slices.Contains(names, s.name) })
 	if len(selected) != len(names) {
-		t.Fatalf("invalid stages %q: must be some of certificates, replacement, defrag, recovery and reboots", *stages)
+		t.Fatalf("invalid stages %q: must be some of certificates, replacement, defrag, recovery, reboots and steady", *stages)
 	}
 	return selected
 }

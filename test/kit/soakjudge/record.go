@@ -118,6 +118,7 @@ func (r Record) Violations() []string {
 		r.judgeCrashes(&v, s)
 	}
 	for _, n := range r.Nodes {
+		r.judgeWarnings(&v, n)
 		if n.Events != nil {
 			r.judgeEvents(&v, n.Events)
 			r.judgeOutageEvents(&v, n.Events)

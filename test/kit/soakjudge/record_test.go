@@ -73,6 +73,9 @@ func TestViolations(t *testing.T) {
 		{"no line", func() { gone.Journal = nil }, "wrong journal"},
 		{"two lines", func() { gone.Journal = slices.Repeat(gone.Journal, 2) }, "wrong journal"},
 		{"a leave counts as a crash", func() { slow.Crashes = []Series{{Span: minutes(3, 4), Node: "a"}} }, "false crash"},
+		{"a routine line is relayed", func() {
+			gone.Journal = append(gone.Journal, Line{Message: "warning warning=EtcdWarns", IsWarning: true})
+		}, "false warning"},
 		{"several faults", func() { slow.Pages, alive.Events[0].Cause = nil, "" }, "missing page, missing page, missing page, wrong cause"},
 	} {
 		r = truthful()
