@@ -37,7 +37,7 @@ func KeepSmall(_, _ string, conn syscall.RawConn) error {
 // LosesLarge reports whether small packets reach a TCP port, but one of the full size does not. It returns
 // false if that is unknown.
 //
-// It sends an HTTP request that fills exactly one packet. A longer one would not do, because virtual devices
+// It sends a request that fills exactly one packet. A longer one would not do, because virtual devices
 // pass a burst of packets on without a look at its size.
 func LosesLarge(ctx context.Context, address string) bool {
 	dialer := net.Dialer{Timeout: connectWithin}
@@ -63,14 +63,15 @@ func losesRequest(conn *net.TCPConn) bool {
 	if errors.Join(err, conn.SetLinger(0), conn.SetDeadline(time.Now().Add(ackWithin))) != nil {
 		return false
 	}
-	const head, tail = "GET /version HTTP/1.0\r\nPadding: ", "\r\n\r\n"
-	request := head + strings.Repeat("x", max(0, min(size, maxPacket)-len(head)-len(tail))) + tail
-	if _, err := conn.Write([]byte(request)); err != nil {
+	// The request is a TLS record that ends early. About any other one, etcd would log a warning that the agents relay.
+	const head = "\x16\x03\x01\x40\x00"
+	request := head + strings.Repeat("x", max(0, min(size, maxPacket)-len(head)))
+	if _, err := conn.Write([]byte(request)); err != nil || conn.CloseWrite() != nil {
 		return false
 	}
 	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		return false // each response shows that the request has arrived, also a refusal
 	}
 	unacknowledged, err := control(conn, linux.Unacknowledged)
-	return err == nil && unacknowledged == len(request)
+	return err == nil && unacknowledged >= len(request) // the end of the stream counts, too
 }

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/packets"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/sleep"
 	"github.com/quorumd/quorumd/test/world/etcdproc"
@@ -129,6 +130,9 @@ func TestLogOfRealEtcd(t *testing.T) {
 	p.must(err)
 	defer client.Close()
 	p.copyUntil(m, "unknown authority")
+	if packets.LosesLarge(t.Context(), address) { // quorumd doctor's own check must not count either
+		t.Error("a large packet is lost")
+	}
 	for _, linger := range []int{-1, 0} {
 		check, err := net.Dial("tcp", address)
 		p.must(err)
