@@ -38,14 +38,24 @@ func TestMessageInEachSituation(t *testing.T) {
 		c.arrange(s)
 		s.view.Vitals.At = s.view.Now
 		_, without := Next(s.cfg, s.state, s.view)
-		repeats("invalid auth token")(&s.view.Vitals.Value)
+		logged := s.view.Vitals.Value.Log
+		repeats("rejected connection on client endpoint")(&s.view.Vitals.Value)
+		_, withStranger := Next(s.cfg, s.state, s.view)
+		if was, is := without.Summary, withStranger.Summary; was.State != model.ClusterOK && was.Kind != model.StepNothing && is.Do != was.Do {
+			t.Errorf("%s: a stranger changes the advice %q to %q", name, was.Do, is.Do)
+		}
+		s.view.Vitals.Value.Log = logged
+		repeats("failed to purge")(&s.view.Vitals.Value)
 		_, with := Next(s.cfg, s.state, s.view)
 		was, is := without.Summary, with.Summary
 		if is.State != was.State || is.Healthy != was.Healthy || is.Fault != was.Fault || (with.Action == nil) != (without.Action == nil) {
 			t.Errorf("%s: the message changes\n%+v\nto\n%+v", name, was, is)
 		}
-		isRelayed := strings.Contains(is.Cause, "invalid auth token") && is.Command == "quorumd doctor"
-		must := was.Kind == model.StepNothing || was.Kind == model.StepWait || strings.HasPrefix(was.Do, "The cause is unknown")
+		isRelayed := strings.Contains(is.Cause, "failed to purge") && is.Command == "quorumd doctor"
+		own := s.view.Health[1]
+		me, isListed := s.view.Members.Value.Find(1)
+		waitsForOther := was.State != model.ClusterOK && isListed && !me.Learner && own.Fresh(s.view.Now, s.cfg.StaleAfter) && own.Value.Serves
+		must := was.Kind == model.StepNothing || was.Kind == model.StepWait && !waitsForOther || strings.HasPrefix(was.Do, "The cause is unknown")
 		if must && !isRelayed || !must && isRelayed && !problem.LacksCause(was.Words, s.cfg.Platform.Words) {
 			t.Errorf("%s: %q becomes %q, %q", name, was.Do, is.Cause, is.Do)
 		}

@@ -1,6 +1,7 @@
 package warn
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +18,13 @@ func RelaysLog(w model.Warning) bool {
 
 // Quotes reports whether a warning relays this message. It reads the detail, because commands get no more from the agent.
 func Quotes(w model.Warning, message string) bool { return strings.Contains(w.Detail, `"`+message+`"`) }
+
+var quotesClient = regexp.MustCompile(`"[^"]*(client|auth|apply request)[^"]*"`)
+
+// IsAboutClient reports whether a warning relays that etcd refuses a client, which says nothing about a member's health.
+func IsAboutClient(w model.Warning) bool {
+	return w.Name == model.WarnEtcdWarns && quotesClient.MatchString(w.Detail)
+}
 
 // Accepts is like [IsAccepted], but also knows the entries for one message.
 func Accepts(accepted []string, w model.Warning) bool {

@@ -6,9 +6,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
-	"github.com/quorumd/quorumd/agent/internal/warn"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 )
 
 // This file puts the warnings into the order of the situations. Each situation comes before each warning, and
@@ -36,7 +35,7 @@ func (a *adviser) withWarnings(m match, warnings []model.Warning) (match, Situat
 		first := warnings[0]
 		m.reason, m.text, m.step = model.Reason(first.Name), causes(first.Name), a.stepFor(first)
 		row = Situation{Problem: &problem.Problem{Name: problem.OnlyWarning, Runbook: cmp.Or(problem.Warning(first.Name).RunbookOn(a.Config.Platform.Words), row.Runbook)}}
-	} else if w, found := know.First(warnings, warn.RelaysLog); found && (m.step.Kind == model.StepWait || problem.LacksCause(m.step.Words, a.Config.Platform.Words)) {
+	} else if w, found := advice.MessageInstead(a.Pass, m.state, m.step, warnings); found {
 		text := say.Join(w.Cause, m.text)
 		if m.step.Kind == model.StepWait { // the message must not look like the cause of a reboot or an election
 			text = say.Join(m.text, w.Cause)
