@@ -113,6 +113,8 @@
 //	               an image that does not exist; no way back to 3.5 after 3.6 has changed the data
 //	TestSystemsRegistry, TestSystemsFirstImage
 //	               a registry that fails while a node joins, and for the first node
+//	TestSystemsFrozen
+//	               a paused container of Docker
 //	TestSystemsDrill
 //	               the drill of docs/production.md
 //	TestSystemsUnitReader
