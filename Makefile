@@ -307,8 +307,15 @@ machine-check: etcds
 	@guest=$$(test/machine/prepare.sh) && clients=$$(test/world/clients/prepare.sh) && \
 	earlier=$$(test/tools/conda.sh earlier-kubernetes kubernetes-server=1.33.4) || { test $$? = 3; exit; }; \
 	release=$$(units/release/build.sh --test v0.0.3) && \
-	$(TEST) $(TAGS),systems -count=1 -timeout 40m -v -exec $(abspath test/world/s3proc/isolated.sh) $(or $(only),-skip TestKubeadmUpgrade) ./test/machine \
+	$(TEST) $(TAGS),systems -count=1 -timeout 40m -v -exec $(abspath test/world/s3proc/isolated.sh) $(or $(only),-skip 'TestKubeadmUpgrade|TestCoreOS') ./test/machine \
 		-guest "$$guest" -kubernetes "$$clients/kubernetes/bin" -earlier "$$earlier/bin" -release "$$release" $(FLAGS)
+
+# Boots the fcos.ign of quorumd init in the same guest, where podman then runs etcd.
+.PHONY: coreos-check
+coreos-check: bin/quorumd etcd
+	@guest=$$(test/machine/prepare.sh) || { test $$? = 3; exit; }; \
+	$(TEST) $(TAGS),systems -vet=off -count=1 -timeout 40m -v -exec $(abspath test/world/s3proc/isolated.sh) -run TestCoreOS ./test/machine \
+		-guest "$$guest" -quorumd $(abspath bin/quorumd) $(FLAGS)
 
 # Lets etcd's own robustness suite judge fleets while they change, with each supported etcd.
 .PHONY: robustness

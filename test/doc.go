@@ -18,7 +18,7 @@
 //	test/robustness             etcd's robustness suite judges fleets while they change
 //	test/robustness/judge       the program that contains that suite
 //	test/power                  power cuts in QEMU
-//	test/machine                the manual on one machine in QEMU, with its own kernel and the real kubelet
+//	test/machine                the manual on one machine in QEMU, with its own kernel, podman and the real kubelet
 //	test/terraform              Terraform and the AWS CLI deploy the output of quorumd init
 //	test/ignition               the parsers of Ignition, Butane and Terraform read the user data
 //	test/imdsmock               compares the emulated instance metadata with Amazon's mock

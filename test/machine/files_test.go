@@ -25,6 +25,12 @@ func (g *guest) addCopies(paths ...string) {
 func (g *guest) packFiles() {
 	g.t.Helper()
 	g.addCopies(g.released("quorumd_*.deb"))
+	g.packDisk()
+}
+
+// packDisk makes the disk for /srv.
+func (g *guest) packDisk() {
+	g.t.Helper()
 	g.must(os.RemoveAll(g.path("srv.img")))
 	g.onHost("mkfs.ext4", "-q", "-O", "^has_journal", "-d", g.path("srv"), g.path("srv.img"), "2G")
 }

@@ -27,6 +27,7 @@ var (
 	kubernetesDir = flag.String("kubernetes", "", "the directory with kubeadm and the kubelet")
 	earlierDir    = flag.String("earlier", "", "the directory with the control plane from which TestKubeadmUpgrade upgrades")
 	releaseDir    = flag.String("release", "", "the directory with the .deb")
+	agentPath     = flag.String("quorumd", "", "the agent for TestCoreOS")
 	patience      = flag.Duration("patience", 15*time.Minute, "the limit of each command and each wait; a busy host needs more")
 	hold          = flag.Bool("hold", false, "after a failure, keep the guest running until the test is interrupted")
 )
@@ -39,6 +40,7 @@ type guest struct {
 	t    *testing.T
 	dir  string
 	uuid string // the firmware's id at the next boot
+	init string // the kernel's options for another first process than systemd
 	key  ssh.Signer
 
 	qemu  *exec.Cmd
@@ -47,10 +49,13 @@ type guest struct {
 	shell *ssh.Client
 }
 
-// newGuest creates a machine that is switched off, and the directory from which [guest.packFiles] makes its /srv.
-func newGuest(t *testing.T) *guest {
-	if *guestDir == "" || *kubernetesDir == "" || *earlierDir == "" || *releaseDir == "" {
-		t.Fatal("the flags -guest, -kubernetes, -earlier and -release are required: run make machine-check")
+// newGuest creates a machine that is switched off, and the directory from which [guest.packDisk] makes its /srv.
+// It ends the test unless -guest and the given flags are set.
+func newGuest(t *testing.T, flags ...string) *guest {
+	for _, name := range append(flags, "guest") {
+		if flag.Lookup(name).Value.String() == "" {
+			t.Fatalf("the flag -%s is required: run make coreos-check for TestCoreOS, and make machine-check for the other tests", name)
+		}
 	}
 	g := &guest{t: t, dir: t.TempDir(), uuid: "11111111-2222-4333-8444-555555555555"}
 	g.addLink()
@@ -109,8 +114,8 @@ func (g *guest) boot() {
 		"-netdev", "tap,id=net,script=no,downscript=no,ifname="+link, "-device", "virtio-net-pci,netdev=net,romfile=",
 		"-kernel", filepath.Join(*guestDir, "vmlinuz"),
 		// The last options only save time. With random addresses, QEMU would translate each library again for each process.
-		"-append", "root=/dev/nvme0n1 rootwait rw console=ttyS0 net.ifnames=0 systemd.hostname=machine "+
-			"quiet mitigations=off highres=off cryptomgr.notests init_on_alloc=0 audit=0 lsm=yama nokaslr norandmaps")
+		"-append", "root=/dev/nvme0n1 rootwait rw console=ttyS0 net.ifnames=0 panic=-1 systemd.hostname=machine "+
+			"quiet mitigations=off highres=off cryptomgr.notests init_on_alloc=0 audit=0 lsm=yama nokaslr norandmaps "+g.init)
 	qemu.Stderr = os.Stderr
 	qemu.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	g.must(qemu.Start())

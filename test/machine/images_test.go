@@ -49,7 +49,7 @@ func (g *guest) layer(i image) (map[string]file, []string) {
 	return files, append([]string{installed(i.programs[0])}, i.args...)
 }
 
-// addImages puts an archive for "ctr images import" into the guest's /srv, so the guest needs no registry.
+// addImages puts an archive for "ctr images import" or "podman load" into the guest's /srv, so the guest needs no registry.
 func (g *guest) addImages(name string, images ...image) {
 	type entry struct {
 		Config           string
@@ -64,7 +64,7 @@ func (g *guest) addImages(name string, images ...image) {
 		g.must(err)
 		e := entry{Config: fmt.Sprint(n, ".json"), RepoTags: []string{i.name}, Layers: []string{fmt.Sprint(n, ".tar")}}
 		files[e.Layers[0]] = file{content: layer}
-		files[e.Config] = file{content: fmt.Appendf(nil, `{"architecture": "amd64", "os": "linux", "config": {"Env": ["PATH=/usr/local/bin"], "Entrypoint": %s},
+		files[e.Config] = file{content: fmt.Appendf(nil, `{"architecture": "amd64", "os": "linux", "config": {"Env": ["PATH=/usr/local/bin"], "Cmd": %s},
 			"rootfs": {"type": "layers", "diff_ids": ["sha256:%x"]}}`, command, sha256.Sum256(layer))}
 		manifest = append(manifest, e)
 	}

@@ -62,7 +62,7 @@ type node struct {
 
 // newNode runs kubeadm outside the guest, which saves minutes.
 func newNode(t *testing.T) *node {
-	n := &node{guest: newGuest(t)}
+	n := &node{guest: newGuest(t, "release", "kubernetes")}
 	n.addFile("kubeadm.yaml", kubeadmConfig)
 	for _, phase := range [][2]string{{"certs", "all"}, {"etcd", "local"}} {
 		n.onHost(filepath.Join(*kubernetesDir, "kubeadm"), "--rootfs", n.path("srv"), "init", "phase", phase[0], phase[1], "--config", "/kubeadm.yaml")

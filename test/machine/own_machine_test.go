@@ -2,11 +2,7 @@
 
 package machine
 
-import (
-	"net"
-	"net/http"
-	"testing"
-)
+import "testing"
 
 // ownMachine is a cluster of one that quorumd init --nodes has created.
 type ownMachine struct {
@@ -17,7 +13,7 @@ type ownMachine struct {
 // TestOwnMachine creates a cluster on a machine that has the .deb. The kernel then kills etcd, the agent reboots
 // the machine, and the power fails.
 func TestOwnMachine(t *testing.T) {
-	m := &ownMachine{guest: newGuest(t)}
+	m := &ownMachine{guest: newGuest(t, "release")}
 	m.writeScript()
 	m.packFiles()
 	m.step("boot", m.boot)
@@ -27,20 +23,9 @@ func TestOwnMachine(t *testing.T) {
 	m.step("a power cut", func() { m.app.survives("power/", m.losePower) })
 }
 
-// writeScript runs quorumd init outside the guest, as on an operator's computer. The script downloads the
-// agent from the test, because the guest would take long to unpack it.
 func (m *ownMachine) writeScript() {
-	agent, etcd := m.released("quorumd-*-linux-amd64"), m.etcdProgram("3.6", "etcd")
-	listener, err := net.Listen("tcp", testAddr+":0")
-	m.must(err)
-	m.t.Cleanup(func() { listener.Close() })
-	go http.Serve(listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, agent) }))
-	m.onHost("sh", "-ec", `cd "$0"
-sum() { sha256sum <"$1" | cut -c-64; }
-"$1" init etcd --nodes etcd-a=`+guestAddr+` --etcd-url file:///srv/etcd --etcd-sha256 $(sum "$2") \
-  --binary-url http://`+listener.Addr().String()+`/quorumd --binary-sha256 $(sum "$1")
-echo 'reboot.allow_small_clusters: true' >>etcd/quorumd.yaml
-"$1" init etcd --update`, m.dir, agent, etcd)
+	etcd := m.etcdProgram("3.6", "etcd")
+	m.initCluster(m.released("quorumd-*-linux-amd64"), "", "--etcd-url", "file:///srv/etcd", "--etcd-sha256", m.checksum(etcd))
 	m.addCopies(etcd, m.path("etcd/install.sh"))
 }
 

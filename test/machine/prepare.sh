@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prepares this machine for make machine-check, and prints the directory with the guest's kernel and root
+# Prepares this machine for the tests here, and prints the directory with the guest's kernel and root
 # file system. The script installs QEMU, and builds the guest from Debian's packages in .cache/machine.
 # It needs root. If the machine is no Debian on amd64, the script reports this and exits with 3.
 #
@@ -10,9 +10,9 @@ PATH=$PATH:/usr/sbin:/sbin
 
 suite=trixie
 packages="systemd systemd-sysv dbus kmod iproute2 iptables procps curl ca-certificates openssh-server sudo"
-packages+=" e2fsprogs containerd runc catatonit"
+packages+=" e2fsprogs containerd runc catatonit podman crun ignition"
 # If this key changes, the script builds the guest again. Increase the number after a change of configure().
-key="1 $suite $packages ${QUORUMD_LAB_MIRROR:-}"
+key="2 $suite $packages ${QUORUMD_LAB_MIRROR:-}"
 
 say() { echo "machine: $*" >&2; }
 
@@ -57,6 +57,7 @@ configure() {
 	rm -rf "$root"/var/cache/apt/archives/*.deb "$root"/var/lib/apt/lists/* "$root"/usr/share/{doc,man,locale,info}/*
 	rm -f "$root"/var/lib/dbus/machine-id "$root"/etc/{hostname,resolv.conf} "$root"/usr/lib/systemd/system-generators/*
 	rm -f "$root"/etc/ssh/ssh_host_{rsa,ecdsa}_key* "$root"/etc/systemd/system/multi-user.target.wants/containerd.service
+	rm -f "$root"/etc/systemd/system/*.wants/{podman,netavark}*
 	: >"$root/etc/machine-id"
 	echo '127.0.0.1 localhost machine' >"$root/etc/hosts"
 	for unit in {apt-daily,apt-daily-upgrade,dpkg-db-backup,e2scrub_all,fstrim}.timer getty.target \

@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -67,6 +68,11 @@ func (g *guest) until(what string, ok func(context.Context) error) {
 
 // try runs a script as root, and returns all its output. The script ends at its first error.
 func (g *guest) try(ctx context.Context, script string) (string, error) {
+	return g.tryWith(ctx, nil, script)
+}
+
+// tryWith is like try, and gives the script an input.
+func (g *guest) tryWith(ctx context.Context, input io.Reader, script string) (string, error) {
 	shell := g.shell
 	defer context.AfterFunc(ctx, func() { shell.Close() })() // a guest that hangs would not close a session
 	session, err := shell.NewSession()
@@ -74,6 +80,7 @@ func (g *guest) try(ctx context.Context, script string) (string, error) {
 		return "", errors.Join(err, context.Cause(ctx))
 	}
 	defer session.Close()
+	session.Stdin = input
 	out, err := session.CombinedOutput("exec 2>&1; set -e\n" + script)
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)

@@ -56,7 +56,7 @@ func TestKubeadmUpgrade(t *testing.T) {
 }
 
 func newWholeNode(t *testing.T) *node {
-	n := &node{guest: newGuest(t)}
+	n := &node{guest: newGuest(t, "release", "kubernetes", "earlier")}
 	n.addFile("kubeadm.yaml", wholeConfig)
 	n.addFile("10-kubeadm.conf", joinedKubelet)
 	n.addFile("none.conflist", podNetwork)

@@ -113,7 +113,7 @@ func checkPlan() plan {
 // systemsPlan returns the run with the large programs of other projects. Each part needs both processors.
 func systemsPlan() plan {
 	p := plan{name: systems, first: []part{{name: "build"}, {name: "etcds"}}, onDisk: true}
-	for _, name := range []string{"robustness", "package-check", "systems-check", "clients", "namespace-check", "kubeadm-check", "soak", "minio-check", "terraform-check", "power", "machine-check"} {
+	for _, name := range []string{"robustness", "package-check", "systems-check", "clients", "namespace-check", "kubeadm-check", "soak", "minio-check", "terraform-check", "power", "machine-check", "coreos-check"} {
 		p.phases = append(p.phases, []part{{name: name}})
 	}
 	return p
