@@ -21,7 +21,11 @@ func (r *Recorder) logEnded(earlier events.List) {
 }
 
 // logOutages waits until the nodes have merged their accounts, so that all journals have the same id and length.
+// They merge them in etcd, so the next outage prolongs that wait.
 func (r *Recorder) logOutages() {
+	if since := r.service.since; since.IsZero() || r.v.Now.Sub(since) < reportWithin {
+		return
+	}
 	m := &r.state.Memory
 	for _, e := range r.outages {
 		if e.Time.Before(m.LoggedOutage) || !e.Ended.After(m.LoggedOutage) || !r.hasEndedInOwnTime(e) {

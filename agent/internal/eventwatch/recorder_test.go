@@ -278,3 +278,17 @@ func TestMustNotWrite(t *testing.T) {
 		}
 	}
 }
+
+func TestOutageWaitsForMerge(t *testing.T) {
+	n := newNode()
+	n.others = model.Peer{}
+	n.down(10)
+	n.wait(5)
+	n.down(30)
+	if strings.Contains(n.journal.String(), "outage") {
+		t.Errorf("an outage is logged before the nodes could agree on it:\n%s", &n.journal)
+	}
+	if n.wait(20); strings.Count(n.journal.String(), "event=outage") != 2 {
+		t.Errorf("the journal lacks one of two outages:\n%s", &n.journal)
+	}
+}
