@@ -182,8 +182,8 @@ func (c *cluster) mayStillStart(e *member) bool {
 	})
 }
 
-// recoverable returns a survivor that should recover a lost cluster. Its data must not be known as wrong.
-// It returns nil if recovery is
+// recoverable returns a survivor that should recover a lost cluster. Its data must not be known as wrong, by a
+// majority or by etcd's alarm. It returns nil if recovery is
 // off, or if the desired capacity is 0. It also returns nil if an operator must decide, in one of
 // these cases:
 //   - An operator has added a voter that has never started, so no agent knows the voter.
@@ -208,6 +208,7 @@ func (w *world) recoverable() *machine {
 		case e == nil && m.disk.data.empty() && m.disk.record.Member == 0:
 		case e == nil || m.mayNotTag() || m.listsUnknown():
 			return nil
+		case m.underAlarm() && c.copies[e.id] != Copy{}: // the alarm is right
 		case !e.learner && !m.knownWrong():
 			survivor = m
 		}
