@@ -341,6 +341,9 @@ func TestSaveReport(t *testing.T) {
 	if diff := cmp.Diff([]model.ClusterID{0xa1, 0xb2}, l.Replaced); diff != "" {
 		t.Errorf("the replaced clusters in the member list (-want +got):\n%s", diff)
 	}
+	if err := c.SaveReport(ctx, l.Cluster, "lost"); err == nil {
+		t.Error("the lost cluster itself has got the report")
+	}
 	var saved string
 	must(t, c.callEndpoint(ctx, cl.ClientURLs()[0], c.timing.call, func(ctx context.Context, e *endpoint) error {
 		resp, err := e.cl.Get(ctx, c.reportPrefix()+"a1")

@@ -29,6 +29,12 @@ func (c *Client) SaveReport(ctx context.Context, lost model.ClusterID, text stri
 	key := c.reportPrefix() + lost.String()
 	isNew := func(key string) clientv3.Cmp { return clientv3.Compare(clientv3.CreateRevision(key), "=", 0) }
 	err := c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
+		// Abandoned members can return, and are still among the endpoints.
+		if got, err := e.cl.Get(ctx, key, clientv3.WithCountOnly()); err != nil {
+			return err
+		} else if model.ClusterID(got.Header.ClusterId) == lost {
+			return errors.New("this is a member of the lost cluster")
+		}
 		put := clientv3.OpPut(key, text)
 		both, err := e.cl.Txn(ctx).If(isNew(key), isNew(key+acceptedSuffix)).Then(put, clientv3.OpPut(key+acceptedSuffix, notAccepted)).Commit()
 		if err == nil && !both.Succeeded { // an operator can have been faster

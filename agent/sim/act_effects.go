@@ -199,6 +199,9 @@ func (a *agent) effectEtcd(call *call, applied func()) error {
 		applied()
 		c.remove(act.Member)
 	case model.SaveReport:
+		if c.id == act.Lost { // the client checks that
+			return errNoServer
+		}
 		c.saveReport(act)
 	case model.EndRestartRequest:
 		c.endRestartRequest(act.Result)
