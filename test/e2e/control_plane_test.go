@@ -109,8 +109,8 @@ func (c controlPlane) types(m *plainMachine, text string, replace ...string) str
 	return out
 }
 
-// ownersState changes with each file of Kubernetes, with each unit, and with etcd's process.
-const ownersState = "pgrep -x etcd; find /etc/kubernetes /etc/systemd/system -type f -printf '%p %T@\\n' | sort"
+// ownersState changes with each file of Kubernetes, with each unit, and with etcd's process. The stamp is the agent's own file.
+const ownersState = "pgrep -x etcd; find /etc/kubernetes /etc/systemd/system -type f ! -name .quorumd-files.json -printf '%p %T@\\n' | sort"
 
 // setUpAgent replaces pairs of texts in the page's commands.
 func (c controlPlane) setUpAgent(m *plainMachine, replace ...string) string {

@@ -36,7 +36,7 @@ type staticCluster struct {
 }
 
 // installedFiles prints a checksum that changes with each file that the script of quorumd init can write.
-const installedFiles = "find /etc /opt /usr/local -type f -printf '%p %T@\\n' -o -print | sort | sha256sum"
+const installedFiles = "find /etc /opt /usr/local -name .quorumd-files.json -o -type f -printf '%p %T@\\n' -o -print | sort | sha256sum"
 
 func (s *staticCluster) must(err error) {
 	s.t.Helper()
