@@ -17,6 +17,8 @@ type Event struct {
 	Kind Kind   `json:"kind"`
 	Beginning
 	End
+	// Settled marks the account of an outage that the journals have. No later account changes it.
+	Settled bool `json:"settled,omitempty"`
 }
 
 // Beginning is what is known when an event begins.
@@ -112,6 +114,9 @@ const (
 
 // IsRunning reports whether no node has seen the event end.
 func (e End) IsRunning() bool { return e.Outcome == Running }
+
+// IsComplete reports whether an event is ready for the journal.
+func (e Event) IsComplete() bool { return !e.IsRunning() && (e.Kind != Outage || e.Settled) }
 
 // Took returns how long an event has taken, or has been running, in whole seconds.
 func (e Event) Took(now time.Time) time.Duration {

@@ -15,7 +15,7 @@ import (
 func at(second int) time.Time { return time.Unix(1e9+int64(second), 0).UTC() }
 
 func done(kind Kind, from, to int) Event {
-	return Event{NewID(kind, strconv.Itoa(from)), kind, Beginning{Time: at(from), Node: "a", Cause: Operator}, End{Ended: at(to), Outcome: Done}}
+	return Event{NewID(kind, strconv.Itoa(from)), kind, Beginning{Time: at(from), Node: "a", Cause: Operator}, End{Ended: at(to), Outcome: Done}, false}
 }
 
 func TestFlappingKeepsRecovery(t *testing.T) {
@@ -31,10 +31,10 @@ func TestFlappingKeepsRecovery(t *testing.T) {
 // TestAnyOrder checks that nodes agree, because they would otherwise overwrite each other for ever.
 func TestAnyOrder(t *testing.T) {
 	own := Event{ID: "leave-1", Kind: Leave, Beginning: Beginning{Time: at(5), Node: "a", Cause: SpotInterruption}}
-	witness := Event{"leave-1", Leave, Beginning{Time: at(4)}, End{Ended: at(9), Outcome: Done}}
-	unsure := Event{"leave-1", Leave, Beginning{Time: at(6)}, End{at(7), UnknownOutcome, "gone"}}
+	witness := Event{"leave-1", Leave, Beginning{Time: at(4)}, End{Ended: at(9), Outcome: Done}, false}
+	unsure := Event{"leave-1", Leave, Beginning{Time: at(6)}, End{at(7), UnknownOutcome, "gone"}, false}
 	accounts := []Event{own, witness, unsure, done(Outage, 20, 60), done(Outage, 22, 59), done(Outage, 61, 70)}
-	want := List{{"leave-1", Leave, own.Beginning, witness.End}, done(Outage, 20, 59), done(Outage, 61, 70)}
+	want := List{{"leave-1", Leave, own.Beginning, witness.End, false}, done(Outage, 20, 59), done(Outage, 61, 70)}
 	random := rand.New(rand.NewPCG(1, 1))
 	for range 200 {
 		random.Shuffle(len(accounts), func(i, j int) { accounts[i], accounts[j] = accounts[j], accounts[i] })
@@ -63,7 +63,7 @@ const version1 = `{"version":1,"id":"reboot-1","kind":"reboot","time":"2001-09-0
 func TestFileSkipsBadLines(t *testing.T) {
 	const later = `{"version":2,"time":7}`
 	f := ParseFile("f", []byte(strings.Join([]string{version1[:50], later, "null", version1, strings.Replace(version1, "reboot-1", "../x", 1)}, "\n")))
-	want := Event{"reboot-1", Reboot, Beginning{at(1), "a", 0xb, "c", Update, "d"}, End{at(2), Done, "e"}}
+	want := Event{"reboot-1", Reboot, Beginning{at(1), "a", 0xb, "c", Update, "d"}, End{at(2), Done, "e"}, false}
 	if !slices.Equal(f.Events, List{want}) || len(f.Skipped) != 4 || !strings.Contains(f.Skipped[1], "line 2 of f is skipped, because a later release") {
 		t.Errorf("got %v and %q, want one event and four messages", f.Events, f.Skipped)
 	}

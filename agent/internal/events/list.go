@@ -85,6 +85,12 @@ func (e Event) normal() Event {
 func Moment(t time.Time) time.Time { return t.UTC().Truncate(time.Millisecond) }
 
 func merge(a, b Event) Event {
+	switch {
+	case a.Settled && !b.Settled:
+		return a
+	case b.Settled && !a.Settled:
+		return b
+	}
 	e := slices.MinFunc([]Event{a, b}, compareBeginnings)
 	e.End = slices.MinFunc([]End{a.End, b.End}, compareEnds)
 	return e

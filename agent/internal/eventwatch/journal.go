@@ -8,39 +8,34 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/events"
 )
 
-// logEnded logs the events that had not ended in an earlier list.
+// logEnded logs the events that were not complete in an earlier list.
 func (r *Recorder) logEnded(earlier events.List) {
 	for _, e := range r.state.Events {
-		if e.Kind == events.Outage || !r.hasEndedInOwnTime(e) {
+		if !e.IsComplete() || !r.hasEndedInOwnTime(e) {
 			continue
 		}
-		if was, known := earlier.Find(e); !known || was.IsRunning() {
+		if was, known := earlier.Find(e); !known || !was.IsComplete() {
 			r.logEvent(e)
 		}
 	}
 }
 
-// logOutages waits until the nodes have merged their accounts, so that all journals have the same id and length.
-// They merge them in etcd, so the next outage prolongs that wait.
-func (r *Recorder) logOutages() {
-	if since := r.service.since; since.IsZero() || r.v.Now.Sub(since) < reportWithin {
+// settleOutages waits until no other account has replaced this one for a while, so that all journals get the same id.
+// The nodes merge their accounts in etcd, so the wait begins again after the next outage.
+func (r *Recorder) settleOutages() {
+	if r.service.since.IsZero() {
 		return
 	}
-	m := &r.state.Memory
-	for _, e := range r.outages {
-		if e.Time.Before(m.LoggedOutage) || !e.Ended.After(m.LoggedOutage) || !r.hasEndedInOwnTime(e) {
-			continue
-		}
-		if r.v.Now.Sub(e.Ended) >= reportWithin {
-			r.logEvent(e)
-			m.LoggedOutage = e.Ended
+	for _, e := range r.unsettled {
+		if e.Settled = r.hasLasted(e.ID); e.Settled {
+			r.add(e)
 		}
 	}
 }
 
 func (r *Recorder) hasEndedInOwnTime(e events.Event) bool {
 	since := r.state.Memory.Since
-	return !e.IsRunning() && !since.IsZero() && !e.Ended.Before(since)
+	return !since.IsZero() && !e.Ended.Before(since)
 }
 
 func (r *Recorder) logEvent(e events.Event) {

@@ -32,8 +32,6 @@ type Memory struct {
 	HasServed bool `json:"has_served,omitempty"`
 	// Stopped is when the last agent has stopped. It is zero after a crash.
 	Stopped time.Time `json:"stopped,omitzero"`
-	// LoggedOutage is the end of the last outage in the log.
-	LoggedOutage time.Time `json:"logged_outage,omitzero"`
 	// Outage is zero unless the cluster does not serve this node.
 	Outage events.Beginning `json:"outage,omitzero"`
 }
@@ -58,11 +56,11 @@ type Recorder struct {
 	log  *slog.Logger
 	role model.Role
 
-	mu      sync.Mutex
-	state   State
-	running events.List
-	outages events.List
-	changed chan struct{}
+	mu        sync.Mutex
+	state     State
+	running   events.List
+	unsettled events.List
+	changed   chan struct{}
 
 	// v is the view of the last decision, and before is the memory of the last agent.
 	v       *model.View
@@ -120,7 +118,7 @@ func (r *Recorder) Decided(v *model.View, d *model.Decision) {
 		for _, e := range r.running {
 			r.watchEnd(e, d)
 		}
-		r.logOutages()
+		r.settleOutages()
 		r.state.Etcd = r.etcd(d.Summary)
 		maps.DeleteFunc(r.waits, func(_ string, w wait) bool { return w.view != v })
 	})
@@ -174,7 +172,7 @@ func (r *Recorder) add(news ...events.Event) {
 func (r *Recorder) setEvents(all events.List) {
 	r.state.Events = all
 	r.running = slices.DeleteFunc(slices.Clone(all), func(e events.Event) bool { return !e.IsRunning() })
-	r.outages = slices.DeleteFunc(slices.Clone(all), func(e events.Event) bool { return e.Kind != events.Outage })
+	r.unsettled = slices.DeleteFunc(slices.Clone(all), func(e events.Event) bool { return e.IsRunning() || e.IsComplete() })
 }
 
 // addOnce is for an event that each decision shows again.

@@ -292,3 +292,31 @@ func TestOutageWaitsForMerge(t *testing.T) {
 		t.Errorf("the journal lacks one of two outages:\n%s", &n.journal)
 	}
 }
+
+// A slow node reports after the others have logged. Its account begins earlier, and it also knows an earlier outage.
+func TestLateAccountOfOutage(t *testing.T) {
+	n, late := newNode(), newNode()
+	n.others, late.others = model.Peer{}, model.Peer{}
+	n.wait(12)
+	n.down(8)
+	n.wait(30)
+	late.down(5)
+	late.wait(5)
+	late.down(10)
+	late.wait(5)
+	for range 2 {
+		n.Learn(late.state.Events)
+		late.Learn(n.state.Events)
+		n.wait(20)
+	}
+	if len(n.state.Events) != 2 {
+		t.Fatalf("got %v, want two outages", n.state.Events)
+	}
+	for _, e := range n.state.Events {
+		for _, journal := range []string{n.journal.String(), late.journal.String()} {
+			if strings.Count(journal, e.ID) != 1 || strings.Count(journal, "event=outage") != 2 {
+				t.Errorf("the journal must have two outages, and %s once:\n%s", e.ID, journal)
+			}
+		}
+	}
+}
