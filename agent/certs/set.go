@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -26,6 +27,7 @@ type Set struct {
 
 	names    names
 	rejected rejections
+	use      atomic.Int32
 
 	mu            sync.Mutex
 	ca            file
