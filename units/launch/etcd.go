@@ -200,7 +200,7 @@ func VariableOf(option string) string {
 	return "ETCD_" + strings.ToUpper(strings.ReplaceAll(option, "-", "_"))
 }
 
-// configFile has the top-level keys of etcd's configuration file.
+// configFile has the options in etcd's configuration file.
 type configFile struct {
 	values map[string]Setting
 	err    error
@@ -234,6 +234,7 @@ func (r *reader) readConfig(path string) configFile {
 			v = r.setting(variable{text: value.Value, origin: v.Origin})
 		}
 		values[strings.ToLower(key.Value)] = v
+		r.readTLSSection(path, key.Value, value, values)
 	}
 	return configFile{values: values}
 }
