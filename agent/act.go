@@ -156,6 +156,10 @@ func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, e
 		return act.Cause, a.deps.Changes.FallBack(ctx, act)
 	case model.EndRestartRequest:
 		return cmp.Or(act.Result.Err, string(act.Result.State)), a.endRestartRequest(ctx, act.Result)
+	case model.UpdatePeerURL:
+		return act.Scheme, a.deps.Rounds.UpdatePeerURL(ctx, act)
+	case model.RequestRound:
+		return "", a.deps.Rounds.RequestRound(ctx, act)
 	case model.RelieveLeader:
 		return "", a.relieveLeader(ctx, act)
 	case model.EndDefragRequest:

@@ -21,6 +21,12 @@ type Changes interface {
 	EndRequest(ctx context.Context, result model.RestartRequest) error
 }
 
+// Rounds has the requests to etcd with which TLS is turned on or off.
+type Rounds interface {
+	UpdatePeerURL(ctx context.Context, how model.UpdatePeerURL) error
+	RequestRound(ctx context.Context, which model.RequestRound) error
+}
+
 // readChange observes what waits for a restart of etcd.
 func (a *Agent) readChange(ctx context.Context) (model.Change, error) {
 	v := a.facts.snapshot()

@@ -35,6 +35,7 @@
 //	agent/policy/internal/maintain   the work that one node does for the whole cluster
 //	agent/policy/internal/reboot     when this machine reboots; requests for the lock
 //	agent/policy/internal/restart    applies a new version or new settings, and falls back
+//	agent/policy/internal/rounds     the rounds of restarts that turn TLS on or off
 //	agent/policy/internal/defrag     when the member is defragmented; a full database
 //	agent/policy/internal/verify     whose data is wrong, and its repair
 //	agent/policy/internal/election   restarts an etcd that is stuck
@@ -55,6 +56,7 @@
 //
 //	agent/internal/etcdunit          configures, starts and stops etcd's unit; finds and archives its data
 //	agent/internal/etcdchange        applies a new version or new settings, and falls back
+//	agent/internal/tlswatch          tries with new connections how far TLS is turned on
 //	agent/internal/sampler           reads the member's vital signs, its log, and why it has ended
 //	agent/internal/logline           which messages of etcd's log are fixed, and which are routine
 //	agent/internal/breakwatch        saves that the data went back, until an operator settles it

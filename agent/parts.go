@@ -36,6 +36,7 @@ type Deps struct {
 	ReviewBackups BackupReviewer  // nil if no backups are configured
 	LocalEtcd     LocalEtcdReader // nil disables the detection of a stuck etcd
 	Links         LinkReader      // nil if this node has no etcd
+	Rounds        Rounds          // nil if Changes is nil
 	PeerURLs      PeerURLChecker  // nil if Links is nil
 	Proxy         ProxyFinder     // nil if the agent cannot read etcd's environment
 	Vitals        VitalsSampler   // nil if this node has no etcd

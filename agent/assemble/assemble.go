@@ -22,6 +22,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/gateway"
 	"github.com/quorumd/quorumd/agent/internal/packets"
 	"github.com/quorumd/quorumd/agent/internal/sampler"
+	"github.com/quorumd/quorumd/agent/internal/tlswatch"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
@@ -129,7 +130,8 @@ func (n *node) addUnitDeps(all *agent.Deps, self model.Self, p parts) *etcdchang
 	if n.ports != nil { // only the agent opens ports
 		changes.AgentPorts = n.ports.openPorts
 	}
-	all.Changes, all.Unit = changes, etcdchange.CheckedUnit{Unit: unit, Changes: changes}
+	all.Changes = &tlswatch.Watch{Changes: changes, Unit: unit, Sets: n.certs, View: n.view(self), AgentPort: n.cfg.Listen.AgentPort()}
+	all.Rounds, all.Unit = p.client, etcdchange.CheckedUnit{Unit: unit, Changes: changes}
 	return changes
 }
 

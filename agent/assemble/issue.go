@@ -81,15 +81,16 @@ func (n *node) issuerConfig(ctx context.Context, on platform) (issuer.Config, er
 // noCluster returns the group, or an error if this node or its group already has a cluster. The agent
 // must then not create a new CA, because the members would reject the certificates of this new CA.
 func (n *node) noCluster(ctx context.Context, aws *lifecycle.Client) (g model.Group, err error) {
-	if n.hasMember() {
-		return g, errors.New("the node is a member of a cluster that uses the CA; create the parameter again with the CA and its key")
-	}
-	if g, err = aws.Group(ctx); err != nil {
+	if g, err = aws.Group(ctx); err != nil || n.hasNoCAYet(ctx, aws, g) {
 		return g, err
+	}
+	const firstCA = "; a cluster without TLS gets its first CA with etcd.tls: optional, while all its agents respond"
+	if n.hasMember() {
+		return g, errors.New("the node is a member of a cluster that uses the CA; create the parameter again with the CA and its key" + firstCA)
 	}
 	if g.ClusterTag != "" {
 		return g, fmt.Errorf("the members and clients of cluster %s use the CA; create the parameter again with the CA and its key; "+
-			"if the key is lost, store a new CA in it (docs/certificates.md, Replace the CA by hand)", g.ClusterTag)
+			"if the key is lost, store a new CA in it (docs/certificates.md, Replace the CA by hand)"+firstCA, g.ClusterTag)
 	}
 	return g, nil
 }

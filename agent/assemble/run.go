@@ -372,12 +372,15 @@ func (n *node) self(id lifecycle.Identity, cluster string) (model.Self, error) {
 
 // connect adds etcd's unit and a client for etcd to p. It returns self with the URLs of this node's member.
 func (n *node) connect(ctx context.Context, self model.Self, p *parts) (_ model.Self, err error) {
+	var ports etcd.Ports
 	if !n.cfg.Worker() {
 		p.unit = etcdunit.NewUnit(ctx, p.conn, n.cfg, p.node(), self, n.log)
 		self, p.unit.Store = p.unit.Self, n.store
 		p.unit.HasNewConfig = n.newConfigCheck()
+		ports = p.unit.Ports
+		n.keepPlainText(ctx, p.unit)
 	}
-	p.client, err = etcd.New(etcd.Config{Cluster: p.cluster, Group: n.cfg.LockGroup(), Self: self, TLS: n.certs.Client, PeerTLS: n.certs.Peer,
+	p.client, err = etcd.New(etcd.Config{Cluster: p.cluster, Group: n.cfg.LockGroup(), Self: self, TLS: n.certs.Client, PeerTLS: n.certs.Peer, MetricsURL: ports.Metrics,
 		Username: n.cfg.Etcd.Username, PasswordFile: n.cfg.Etcd.PasswordFile, DialContext: p.unit.Routes().Dial, Log: n.log})
 	return self, err
 }

@@ -64,7 +64,7 @@ func (s service) isOptional() bool { return s.what == forMetrics || s.what == fo
 func (n *node) services() []service {
 	ports := n.cfg.Listen.Ports()
 	all := []service{
-		{"other agents", ports[0], peer.WithRestore(peer.WithBrief(peer.NewServer(n.status, n.certs.Peer), n.briefStatus), n.restorePart)},
+		{forAgents, ports[0], peer.WithRestore(peer.WithBrief(peer.NewServer(n.status, nil), n.briefStatus), n.restorePart)},
 		{forMetrics, ports[1], n.metricsServer()},
 	}
 	if n.cfg.Listen.FleetLock != "" {
@@ -80,6 +80,9 @@ func (n *node) open(ctx context.Context, g *errgroup.Group, s service, etcd etcd
 	ln, err := n.ports.open(s.port, etcd)
 	switch {
 	case err == nil:
+		if s.what == forAgents && n.certs.Peer != nil {
+			ln = n.certs.Peer.Listener(ln)
+		}
 		n.serve(ctx, g, s.what, ln, s.server)
 	case errors.As(err, new(refusal)):
 		return err
@@ -142,6 +145,9 @@ func (n *node) yieldPorts(ctx context.Context) error {
 	}
 	return nil
 }
+
+// forAgents is the name of the only service with TLS.
+const forAgents = "other agents"
 
 // These are the names of two services that the agent can do without. If the port of one of them
 // cannot be opened, the agent logs an error and continues.

@@ -22,8 +22,9 @@ func (l *loader) checkCombinations(c Config) {
 			"etcd.server_cert_file", "etcd.ca_file")
 	}
 	l.checkPeerFiles(e)
+	l.checkTLS(c)
 	for _, u := range e.Endpoints {
-		if !strings.HasPrefix(u, e.ClientScheme()+"://") {
+		if !e.AllowsPlainText() && !strings.HasPrefix(u, e.ClientScheme()+"://") {
 			l.addConflict(fmt.Sprintf("invalid URL %s: must be %s, because etcd.ca_file is %s", u, e.ClientScheme(), setOrNot(e.CAFile)),
 				"etcd.endpoints", "etcd.ca_file")
 		}

@@ -99,6 +99,8 @@ type Etcd struct {
 	// PeerCAFile, PeerCertFile and PeerKeyFile turn on TLS between the members, and between the
 	// agents. Either all three are set, or all three are empty.
 	PeerCAFile, PeerCertFile, PeerKeyFile string
+	// TLS turns TLS on or off in a running cluster. Default: each port with files has only TLS.
+	TLS string
 
 	// The following fields are etcd's own settings, see [Etcd.Settings]. With the zero value, etcd
 	// keeps its default.
@@ -113,11 +115,11 @@ type Etcd struct {
 	Environment map[string]string
 }
 
-// ClientScheme returns the scheme of client URLs: https with client TLS, else http.
-func (e Etcd) ClientScheme() string { return scheme(e.CAFile) }
+// ClientScheme returns the scheme of client URLs: https if clients need TLS, else http.
+func (e Etcd) ClientScheme() string { return scheme(e.CAFile != "" && !e.AllowsPlainText()) }
 
 // PeerScheme returns the scheme of peer URLs: https with peer TLS, else http.
-func (e Etcd) PeerScheme() string { return scheme(e.PeerCAFile) }
+func (e Etcd) PeerScheme() string { return scheme(e.PeerCAFile != "" && e.TLS != TLSOff) }
 
 // ServerPair returns the paths of the certificate that etcd presents to clients, and of its key.
 // Both are "" if etcd keeps the settings of its own unit.
@@ -134,8 +136,8 @@ func (e Etcd) ClientURL(host string) string { return hostURL(e.ClientScheme(), h
 // PeerURL returns the peer URL of the member on a host.
 func (e Etcd) PeerURL(host string) string { return hostURL(e.PeerScheme(), host, e.PeerPort) }
 
-func scheme(caFile string) string {
-	if caFile != "" {
+func scheme(hasTLS bool) string {
+	if hasTLS {
 		return "https"
 	}
 	return "http"
@@ -328,7 +330,7 @@ func (c Config) Policy() model.Config {
 	if c.Etcd.HasOwner() {
 		p.Platform = model.StaticWithOwner()
 	}
-	p.AcceptedWarnings = c.AcceptedWarnings
+	p.AcceptedWarnings, p.TLSGoal = c.AcceptedWarnings, c.Etcd.TLSGoal()
 	p.Access = model.EtcdAccess{CAFile: c.Etcd.CAFile, CertFile: c.Etcd.CertFile, KeyFile: c.Etcd.KeyFile, Username: c.Etcd.Username, PasswordFile: c.Etcd.PasswordFile}
 	p.ReplacementWait = c.Lifecycle.ReplacementTimeout
 	p.LockWait = c.Lifecycle.LockTimeout

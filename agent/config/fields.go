@@ -55,6 +55,7 @@ func fields(c *Config) []field {
 		{"etcd.peer_ca_file", text{&e.PeerCAFile, optionalFile}},
 		{"etcd.peer_cert_file", text{&e.PeerCertFile, optionalFile}},
 		{"etcd.peer_key_file", text{&e.PeerKeyFile, optionalFile}},
+		{"etcd.tls", text{&e.TLS, tlsMode}},
 		// The minimum prevents a typo such as 1ms, with which each watch would fail after a reconnect.
 		{"etcd.compaction", durationOrOff{duration{&e.Compaction, time.Minute, 365 * 24 * time.Hour}}},
 		{"etcd.quota", size{&e.Quota, 16 << 20, 1 << 40}},

@@ -25,7 +25,7 @@ var ownerSettings = []struct{ key, value, why string }{
 }
 
 // ownersKeys are the keys and sections that give settings to etcd, or read them from its unit.
-var ownersKeys = []string{"etcd.version_command", "etcd.compaction", "etcd.quota", "etcd.corruption_checks", "etcd.environment", "certificates."}
+var ownersKeys = []string{"etcd.version_command", "etcd.compaction", "etcd.quota", "etcd.corruption_checks", "etcd.environment", "etcd.tls", "certificates."}
 
 // checkOwner sets the defaults for an etcd with an owner, and reports the keys that contradict it.
 func (l *loader) checkOwner(c *Config) {

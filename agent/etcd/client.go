@@ -32,6 +32,8 @@ type Config struct {
 	TLS *certs.Set
 	// PeerTLS contains etcd's own peer certificate, for requests to https peer URLs.
 	PeerTLS *certs.Set
+	// MetricsURL is the metrics port of this node's member. It has no TLS, whatever the certificates require.
+	MetricsURL string
 	// Username and PasswordFile are for clusters that use etcd's authentication.
 	Username, PasswordFile string
 	// DialContext opens connections. Default: plain TCP, never through a proxy.

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumd/quorumd/agent/certs"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // endpoint is one client URL with its connection.
@@ -56,15 +57,13 @@ func (c *Client) dial(rawURL string, ping time.Duration) (*endpoint, error) {
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return nil, fmt.Errorf("invalid endpoint %q: must be an http or https URL", rawURL)
 	}
-	dialer := c.cfg.DialContext
-	if dialer == nil {
-		dialer = func(ctx context.Context, addr string) (net.Conn, error) {
-			return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
-		}
+	dialer, target := c.connect, rawURL
+	if c.cfg.TLS.Use() != certs.ByURL {
+		dialer, target = c.cfg.TLS.Choosing(dialer), model.WithScheme("https", rawURL)
 	}
 	e := &endpoint{url: rawURL, used: time.Now(), certs: c.cfg.TLS}
 	var opts []grpc.DialOption
-	if u.Scheme == "https" {
+	if u.Scheme == "https" || target != rawURL {
 		conf := &tls.Config{MinVersion: tls.VersionTLS12} // trusts the CAs of the system
 		if c.cfg.TLS != nil {
 			conf = c.cfg.TLS.Client(u.Hostname())
@@ -96,7 +95,7 @@ func (c *Client) dial(rawURL string, ping time.Duration) (*endpoint, error) {
 		opts = append(opts, grpc.WithPerRPCCredentials(e.login))
 	}
 	cfg := clientv3.Config{
-		Endpoints: []string{rawURL},
+		Endpoints: []string{target},
 		Logger:    zap.NewNop(),
 		// DialKeepAliveTimeout also applies to TCP: the connection breaks if the member's machine
 		// does not acknowledge data for 3 s.
@@ -112,6 +111,13 @@ func (c *Client) dial(rawURL string, ping time.Duration) (*endpoint, error) {
 	e.maint = clientv3.NewMaintenanceFromMaintenanceClient(
 		clientv3.RetryMaintenanceClient(e.cl, e.cl.ActiveConnection()), e.cl)
 	return e, nil
+}
+
+func (c *Client) connect(ctx context.Context, addr string) (net.Conn, error) {
+	if c.cfg.DialContext != nil {
+		return c.cfg.DialContext(ctx, addr)
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }
 
 // failFast makes a call fail immediately if no connection can be opened, for example with

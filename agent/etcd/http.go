@@ -22,17 +22,20 @@ func (c *Client) httpGet(ctx context.Context, clientURL, path string) (*http.Res
 	if err != nil {
 		return nil, err
 	}
-	return c.transport(c.cfg.TLS, u.Hostname()).RoundTrip(req)
+	return c.transport(c.cfg.TLS, u).RoundTrip(req)
 }
 
 // transport opens a new connection for each request, never through a proxy. The set can be nil.
-func (c *Client) transport(set *certs.Set, host string) *http.Transport {
+func (c *Client) transport(set *certs.Set, to *url.URL) *http.Transport {
 	t := &http.Transport{DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10}
 	if set != nil {
-		t.TLSClientConfig = set.Client(host)
+		t.TLSClientConfig = set.Client(to.Hostname())
 	}
 	if dial := c.cfg.DialContext; dial != nil {
 		t.DialContext = func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }
+	}
+	if to.Scheme+"://"+to.Host != c.cfg.MetricsURL {
+		set.Choose(t, c.connect)
 	}
 	return t
 }

@@ -96,7 +96,7 @@ func (c *Client) checkPort(ctx context.Context, rawURL string, read func(io.Read
 		return model.PortInconclusive
 	}
 	// Open a new connection each time, to check that the port still accepts connections.
-	transport := c.transport(c.cfg.PeerTLS, u.Hostname())
+	transport := c.transport(c.cfg.PeerTLS, u)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, rawURL, nil)
 	if err != nil {
 		return model.PortInconclusive

@@ -47,6 +47,11 @@ var errRequestsChanged = errors.New("the requests have changed at the same time;
 // restart of this node's member, also without a change. It returns the instances, and whether it has joined
 // requests that were already under way. Otherwise it replaces the earlier requests, and so forgets their failure.
 func (c *Client) RequestRestarts(ctx context.Context, all bool) (ids []model.InstanceID, joined bool, err error) {
+	return c.requestRestarts(ctx, all, "")
+}
+
+// requestRestarts acts for an agent if round is set, and otherwise for an operator.
+func (c *Client) requestRestarts(ctx context.Context, all bool, round string) (ids []model.InstanceID, joined bool, err error) {
 	members, err := c.Members(ctx)
 	if err != nil {
 		return nil, false, fmt.Errorf("%w: %w", ErrNoRequest, err)
@@ -65,7 +70,7 @@ func (c *Client) RequestRestarts(ctx context.Context, all bool) (ids []model.Ins
 	slices.Sort(ids)
 	for range 3 { // another operator or an agent can be faster
 		err = c.write(ctx, "", func(ctx context.Context, e *endpoint) (err error) {
-			joined, err = c.openRestarts(ctx, e, ids, !all)
+			joined, err = c.openRestarts(ctx, e, ids, !all, round)
 			return err
 		})
 		if !errors.Is(err, errRequestsChanged) {
@@ -83,7 +88,7 @@ func (c *Client) RequestRestarts(ctx context.Context, all bool) (ids []model.Ins
 
 // openRestarts opens the requests of some instances in one transaction. All requests have the same lease, so
 // that a failure never ends before the requests that it stops.
-func (c *Client) openRestarts(ctx context.Context, e *endpoint, ids []model.InstanceID, always bool) (joined bool, err error) {
+func (c *Client) openRestarts(ctx context.Context, e *endpoint, ids []model.InstanceID, always bool, round string) (joined bool, err error) {
 	prefix := c.keys().restartRequests()
 	old, err := e.cl.Get(ctx, prefix, clientv3.WithPrefix())
 	if err != nil {
@@ -97,6 +102,15 @@ func (c *Client) openRestarts(ctx context.Context, e *endpoint, ids []model.Inst
 		open, failed = open || r.State == model.RequestOpen, failed || r.State == model.RequestFailed
 	}
 	var ops []clientv3.Op
+	if round != "" {
+		if ops, err = c.claimRound(ctx, e, round); len(ops) == 0 {
+			return false, err
+		}
+		if failed { // only an operator continues, also after the failure has expired
+			_, err = e.cl.Txn(ctx).Then(ops...).Commit()
+			return false, err
+		}
+	}
 	if joined = open && !failed; !joined {
 		granted, err := e.cl.Grant(ctx, int64(model.RequestsLast.Seconds()))
 		if err != nil {

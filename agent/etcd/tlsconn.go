@@ -8,6 +8,9 @@ import (
 	"sync/atomic"
 
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/quorumd/quorumd/agent/certs"
 )
 
 // refusal detects that a server rejects the client's certificate. In TLS 1.3, the client's
@@ -27,6 +30,10 @@ func newRefusal(cfg *tls.Config) *refusal {
 // ClientHandshake implements credentials.TransportCredentials. It returns a connection that records
 // whether the server closes it without sending any data.
 func (r *refusal) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	if _, isPlain := raw.(certs.Plain); isPlain {
+		r.refused.Store(false)
+		return insecure.NewCredentials().ClientHandshake(ctx, authority, raw)
+	}
 	conn, info, err := r.TransportCredentials.ClientHandshake(ctx, authority, raw)
 	if err != nil {
 		r.refused.Store(false) // the error contains the reason

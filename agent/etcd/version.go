@@ -62,7 +62,7 @@ func (c *Client) versionAt(ctx context.Context, set *certs.Set, rawURL string) (
 	if err != nil {
 		return "", err
 	}
-	transport := c.transport(set, u.Hostname())
+	transport := c.transport(set, u)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, normalize(rawURL)+"/version", nil)
 	if err != nil {
 		return "", err

@@ -31,7 +31,25 @@ func NewCertSets(c config.Etcd, log *slog.Logger) (out CertSets, err error) {
 	}
 	out.Client.AddMemberNames(c.MemberNames...)
 	out.Peer.AddMemberNames(c.MemberNames...)
+	out.SetUse(UseOf(c))
 	return out, err
+}
+
+// UseOf returns when a node with this configuration uses its certificates.
+func UseOf(c config.Etcd) certs.Use {
+	switch {
+	case c.AllowsPlainText():
+		return certs.WhereItWorks
+	case c.TLS == config.TLSRequired:
+		return certs.Always
+	}
+	return certs.ByURL
+}
+
+// SetUse applies to both ports.
+func (c CertSets) SetUse(u certs.Use) {
+	c.Client.SetUse(u)
+	c.Peer.SetUse(u)
 }
 
 // Certificates returns the current state of all files, and the rejected certificates of servers.

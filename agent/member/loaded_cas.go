@@ -75,7 +75,7 @@ func (l *LoadedCAs) compare(ctx context.Context) (differ bool, err error) {
 		set               *certs.Set
 		url, option, file string
 	}{{l.Sets.Peer, u.Self.PeerURL, "peer-trusted-ca-file", u.Config.PeerCAFile}, {l.Sets.Client, u.Self.ClientURL, "trusted-ca-file", u.Config.CAFile}} {
-		if etcd.Option(port.option).Text != port.file {
+		if etcd.Option(port.option).Text != port.file || !model.IsHTTPS(port.url) {
 			continue
 		}
 		if differ, err = port.set.HasOtherCAs(ctx, u.Routes().Dial, port.url); differ || err != nil {

@@ -8,6 +8,8 @@ import (
 
 // StartEtcd allows systemd to start etcd from now on, and starts etcd.
 type StartEtcd struct {
+	// TLS is set only as a part of [ApplyChange].
+	TLS TLSStage
 	// New reports whether this is the first start of an initial cluster
 	// (initial-cluster-state=new).
 	New bool

@@ -36,6 +36,8 @@ type Change struct {
 	NewConfig bool
 	// RestartedFor is Holder.Since of the last [ApplyChange] after which systemd has started etcd.
 	RestartedFor time.Time
+	// TLS is not a part of Pending, because the unit gets a round only with its restart.
+	TLS TLSState
 }
 
 // PendingCA is the entry of [Change.Pending] for CAs that etcd has not loaded.
@@ -101,6 +103,8 @@ type ApplyChange struct {
 	Version Version
 	// Initial are the members for etcd's initial-cluster.
 	Initial []InitialMember
+	// TLS is the stage that the unit gets. With 0, it keeps its own.
+	TLS TLSStage
 }
 
 func (ApplyChange) Kind() string { return "apply-change" }

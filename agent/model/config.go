@@ -34,6 +34,8 @@ type Config struct {
 	// If none appears, the node leaves without it, because some groups launch the replacement only
 	// after the old instance has terminated.
 	NoReplacementAfter time.Duration
+	// TLSGoal is what etcd.tls asks for, or 0.
+	TLSGoal TLSStage
 	// StaleAfter is the maximum age of an observation of etcd or of another agent. It is a little
 	// longer than two polling intervals of an idle agent.
 	StaleAfter time.Duration

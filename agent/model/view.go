@@ -299,7 +299,7 @@ type Peer struct {
 	Clock Sign[ClockOffset]
 	// WrongPeerURL is set if that agent has found that its member's peer URL does not lead to its node.
 	WrongPeerURL WrongPeerURL
-	// Change has only the field Pending of that node. It is nil if its agent reports none.
+	// Change has only the fields Pending, NoFallback and TLS of that node. It is nil if its agent reports none.
 	Change *Change
 	// Restart is that node's part in the newest restart plan, or nil if there is none.
 	Restart *RestartAttempt

@@ -46,6 +46,7 @@ const (
 	WarnUpgradeUnsafe       = "UpgradeUnsafe"
 	WarnDataDir             = "DataDir"
 	WarnPeerURL             = "PeerURL"
+	WarnTLSUnfinished       = "TLSUnfinished"
 	WarnPeerURLWrong        = "PeerURLWrong"
 	WarnPeerProxy           = "PeerProxy"
 	WarnLowDiskSpace        = "LowDiskSpace"

@@ -10,6 +10,7 @@ type Change struct {
 	NoFallback string `json:"no_fallback,omitempty"`
 	// Refusal is why a request for that restart would fail. Only the node's own status has it.
 	Refusal string `json:"refusal,omitempty"`
+	TLS     TLS    `json:"tls,omitzero"`
 }
 
 // RestartRequest is an operator's request to restart the member of an instance.
@@ -28,7 +29,10 @@ func fromChange(f model.Fact[model.Change], refusal string) *Change {
 	if !f.Known() {
 		return nil
 	}
-	c := &Change{Pending: limitPending(f.Value.Pending), Refusal: limitTo(refusal, maxSummary)}
+	c := &Change{Pending: limitPending(f.Value.Pending), Refusal: limitTo(refusal, maxSummary), TLS: fromTLS(f.Value.TLS)}
+	if t := f.Value.TLS; t.HasRound() && !t.Manual {
+		c.Pending = append(c.Pending, t.Round())
+	}
 	if len(c.Pending) > 0 {
 		c.NoFallback = limitText(f.Value.NoFallback)
 	}
@@ -50,7 +54,7 @@ func (s Status) change() *model.Change {
 	if s.Etcd.Change == nil {
 		return nil
 	}
-	return &model.Change{Pending: limitPending(s.Etcd.Change.Pending), NoFallback: limitText(s.Etcd.Change.NoFallback)}
+	return &model.Change{Pending: limitPending(s.Etcd.Change.Pending), NoFallback: limitText(s.Etcd.Change.NoFallback), TLS: s.Etcd.Change.TLS.State()}
 }
 
 // addChanges adds to each member what its own agent reports.
@@ -60,7 +64,7 @@ func (s *Status) addChanges(v model.View) {
 		if f := v.Peers[model.InstanceID(m.Instance)]; m.Instance == s.Instance {
 			m.Change = s.Etcd.Change
 		} else if f.Known() && f.Value.Change != nil {
-			m.Change = &Change{Pending: f.Value.Change.Pending, NoFallback: f.Value.Change.NoFallback}
+			m.Change = &Change{Pending: f.Value.Change.Pending, NoFallback: f.Value.Change.NoFallback, TLS: fromTLS(f.Value.Change.TLS)}
 		}
 	}
 }

@@ -38,7 +38,7 @@ func NewMeteredClient(set *certs.Set, meter *packets.Meter) *http.Client {
 	return &http.Client{
 		Transport: &http.Transport{
 			Proxy:                  nil, // never use a proxy between nodes
-			DialContext:            d.dial,
+			DialContext:            d.dialPlain,
 			DialTLSContext:         d.dialTLS,
 			Protocols:              http1,
 			DisableCompression:     true, // so that the size limit applies to the response itself
@@ -58,11 +58,19 @@ type dialer struct {
 	certs *certs.Set
 }
 
-func (d *dialer) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+// dialPlain connects for an http URL.
+func (d *dialer) dialPlain(ctx context.Context, network, addr string) (net.Conn, error) {
+	if d.certs.Use() != certs.ByURL {
+		return d.dialTLS(ctx, network, addr)
+	}
+	return d.dial(ctx, addr)
+}
+
+func (d *dialer) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return d.meter.Dial(ctx, &d.net, addr)
 }
 
-func (d *dialer) dialTLS(ctx context.Context, network, addr string) (net.Conn, error) {
+func (d *dialer) dialTLS(ctx context.Context, _, addr string) (net.Conn, error) {
 	if d.certs == nil {
 		return nil, newInconclusive("https needs etcd.peer_ca_file, etcd.peer_cert_file and etcd.peer_key_file", nil)
 	}
@@ -70,9 +78,9 @@ func (d *dialer) dialTLS(ctx context.Context, network, addr string) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	raw, err := d.dial(ctx, network, addr)
-	if err != nil {
-		return nil, err
+	raw, err := d.certs.Choosing(d.dial)(ctx, addr)
+	if _, isPlain := raw.(certs.Plain); isPlain || err != nil {
+		return raw, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
@@ -92,7 +100,7 @@ func (d *dialer) handshakeError(err error) error {
 	var timeout net.Error
 	switch {
 	case errors.As(err, &plain):
-		return newInconclusive("the agent does not use TLS; is etcd.peer_ca_file also set on its node?", err)
+		return newInconclusive("the agent does not use TLS; is etcd.peer_ca_file also set on its node? To turn on TLS, begin with etcd.tls: optional", err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.As(err, &timeout) && timeout.Timeout():
 		return fmt.Errorf("TLS handshake: %w", err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
 	"github.com/quorumd/quorumd/agent/policy/internal/report"
 	"github.com/quorumd/quorumd/agent/policy/internal/restart"
+	"github.com/quorumd/quorumd/agent/policy/internal/rounds"
 	"github.com/quorumd/quorumd/agent/policy/internal/status"
 	"github.com/quorumd/quorumd/agent/policy/internal/trouble"
 	"github.com/quorumd/quorumd/agent/policy/internal/verify"
@@ -101,7 +102,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	d.Copies = verify.Copies(p)
 	summary, _, lookups := status.Summarize(p, d.Verdicts, d.Warnings)
 	d.Summary = summary
-	for _, task := range slices.Concat(comparison, restart.Tasks(p), lookups, p.WatchTasks()) {
+	for _, task := range slices.Concat(comparison, restart.Tasks(p), rounds.Tasks(p), lookups, p.WatchTasks()) {
 		if !slices.Contains(d.Tasks, task) {
 			d.Tasks = append(d.Tasks, task)
 		}
@@ -123,6 +124,7 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	if cfg.Platform.HasOwner {
 		cfg = withoutOwnersWork(cfg)
 	}
+	rounds.Adapt(cfg.TLSGoal, v)
 	p := know.NewPass(cfg, st, v)
 	v.Tagged, v.Region = recovery.UsableTags(p) // v is the copy that Next has made
 	know.Track(p)

@@ -25,7 +25,8 @@ func (a *app) restartCommand() *cobra.Command {
 
 With --all, the agents restart each member for which 'quorumd status' shows a pending change,
 one after the other, and the leader last. The next member follows when the last one has served
-for ten seconds, with all its links. The first failure stops the change.
+for ten seconds, with all its links. The first failure stops the change. To turn on TLS, each
+member restarts more than once ('quorumd docs turn-on-tls').
 
 The agent refuses a version that cannot run in the cluster. If etcd does not start with a
 change, or does not serve, the agent starts it again as it has last served, where that is
@@ -68,9 +69,17 @@ func (a *app) restartMembers(ctx context.Context, agent *control.Client, all boo
 	for _, line := range unprotected.lines() {
 		a.ui.say("warning: no fallback on %s", clean(line))
 	}
+	a.warnBeforeRound(status)
 	request, err := agent.RequestRestarts(ctx, all)
 	if err == nil {
 		err = a.followRestarts(ctx, agent, request)
+	}
+	further := false
+	if err == nil && all {
+		further, err = a.hasFurtherRound(ctx, agent, tlsStatesOf(status))
+	}
+	if further {
+		return a.restartMembers(ctx, agent, all)
 	}
 	return namingCancel(ctx, err)
 }

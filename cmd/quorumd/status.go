@@ -17,6 +17,7 @@ import (
 	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/certs"
 	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/peer"
 )
 
@@ -123,11 +124,14 @@ type statusFunc func(ctx context.Context) (peer.Status, error)
 // agentClient returns an HTTP client for the status API of other agents, with the certificates that
 // the agents require.
 func (a *app) agentClient(f statusFlags) (*http.Client, error) {
-	files := f.files
+	files, use := f.files, certs.ByURL
 	switch {
 	case files == (certs.Files{}):
 		c := a.runningConfig()
 		files = certs.Files{CA: c.Etcd.PeerCAFile, Cert: c.Etcd.PeerCertFile, Key: c.Etcd.PeerKeyFile}
+		if f.endpoint == "" { // the URL that an operator types can be that of the status page
+			use = member.UseOf(c.Etcd)
+		}
 	case files.CA == "" || files.Cert == "" || files.Key == "":
 		return nil, usageError{errors.New("--ca-file, --cert-file and --key-file must be set together")}
 	}
@@ -138,6 +142,7 @@ func (a *app) agentClient(f statusFlags) (*http.Client, error) {
 	if err != nil {
 		return nil, usageError{err}
 	}
+	set.SetUse(use)
 	return peer.NewClient(set), nil
 }
 

@@ -82,4 +82,5 @@ func (u *ui) printPending(r report) {
 	for _, line := range unprotected.lines() {
 		fmt.Fprintf(u.out, "no fallback on %s\n", clean(line))
 	}
+	u.printRoundSettings(r.Self)
 }

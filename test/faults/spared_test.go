@@ -44,6 +44,8 @@ var spared = map[point]string{
 	{"defragment", ""}:                                "defragInterrupted kills an agent while etcd is stopped, and the simulator kills agents at each step",
 	{"apply-change", ""}:                              "TestRestartSurvivesCrashes of agent/sim ends the agents before and after each action",
 	{"fall-back", ""}:                                 "TestRestartSurvivesCrashes of agent/sim ends the agents before and after each action",
+	{"update-peer-url", ""}:                           "TestRoundsSurviveCrashes of agent/sim ends the agents before and after this action",
+	{"request-round", ""}:                             "TestRoundsSurviveCrashes of agent/sim ends the agents before and after this action",
 	{"end-restart-request", ""}:                       "a restarted agent still finds the request and its slot, and repeats the action",
 	{"end-defrag-request", ""}:                        "a restarted agent still finds the request, and repeats the defragmentation",
 	{"write-record", "reboot request"}:                "an operator repeats the reboot request",

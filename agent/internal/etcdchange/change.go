@@ -251,7 +251,7 @@ func (c *Changes) Apply(ctx context.Context, how model.ApplyChange) error {
 		c.save()
 	}
 	c.Etcd.EndUploads()
-	return u.Restart(ctx, model.StartEtcd{Initial: how.Initial})
+	return u.Restart(ctx, model.StartEtcd{Initial: how.Initial, TLS: how.TLS})
 }
 
 // EndRequest implements [agent.Changes].

@@ -49,8 +49,9 @@ func (c *Changes) fallbackFor(next record.Launch) (l record.Launch, whyNot strin
 	}
 	// The member's addresses must follow the machine, and the agent has no copy of other files.
 	l.Files, l.Variables = next.Files, maps.Clone(l.Variables)
+	isRound := etcdunit.StageOf(l.Variables) != etcdunit.StageOf(next.Variables)
 	for name, value := range next.Variables {
-		if bytes.Contains(own, []byte(units.EnvVar{Name: name, Value: value}.Line())) {
+		if !isRound && bytes.Contains(own, []byte(units.EnvVar{Name: name, Value: value}.Line())) {
 			l.Variables = with(l.Variables, name, value)
 		}
 	}

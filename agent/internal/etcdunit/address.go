@@ -46,7 +46,7 @@ func (u *Unit) writeAddresses() (changed bool, err error) {
 		return false, err
 	}
 	current := map[string]string{}
-	for _, v := range u.environment(model.StartEtcd{}) {
+	for _, v := range u.environment(model.StartEtcd{TLS: u.WrittenStage()}) {
 		if slices.Contains(addressVariables, v.Name) {
 			current[withoutHosts(v.Line())] = v.Line()
 		}

@@ -224,8 +224,12 @@ func (u *Unit) writeEnvironment(ctx context.Context, how model.StartEtcd) ([]uni
 	if err != nil {
 		return nil, err
 	}
+	var rewrites bool
+	if how.TLS, rewrites, err = u.stageFor(ctx, how, rec); err != nil {
+		return nil, err
+	}
 	var vars []units.EnvVar
-	if !rec.Adopted && !u.peerURLChanged(rec) {
+	if rewrites && !rec.Adopted && !u.peerURLChanged(rec) {
 		dirs, err := u.Dirs().Find(ctx)
 		if err != nil {
 			return nil, err
@@ -255,10 +259,15 @@ func (u *Unit) writeEnvironment(ctx context.Context, how model.StartEtcd) ([]uni
 }
 
 // peerURLChanged reports whether the configuration gives this node's voter a new peer URL, for
-// example because an operator has turned on TLS. The other members still use the old URL, so etcd
+// example because an operator has set another port. The other members still use the old URL, so etcd
 // must keep its old settings.
 func (u *Unit) peerURLChanged(rec model.Record) bool {
-	return !u.Self.OwnSettings && slices.ContainsFunc(rec.Voters, func(v model.Voter) bool { return v.Member == rec.Member && v.PeerURL != u.Self.PeerURL })
+	return !u.Self.OwnSettings && slices.ContainsFunc(rec.Voters, func(v model.Voter) bool {
+		if u.Config.TLS != "" { // the stage has the scheme
+			v.PeerURL = model.WithScheme(u.Config.PeerScheme(), v.PeerURL)
+		}
+		return v.Member == rec.Member && v.PeerURL != u.Self.PeerURL
+	})
 }
 
 // checkFirstStart returns an error if etcd has no data yet, and its unit overrides quorumd's
@@ -396,10 +405,7 @@ func (u *Unit) environment(how model.StartEtcd) []units.EnvVar {
 	if how.Token != "" {
 		vars = append(vars, units.EnvVar{Name: "ETCD_INITIAL_CLUSTER_TOKEN", Value: how.Token})
 	}
-	if u.PeerName != "" {
-		vars = append(vars, units.EnvVar{Name: "ETCD_PEER_CERT_ALLOWED_CN", Value: u.PeerName})
-	}
-	return append(vars, certificateVars(c)...)
+	return u.atStage(how.TLS, vars)
 }
 
 // certificateVars returns the variables for the certificate files in quorumd's configuration. If

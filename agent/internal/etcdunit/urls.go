@@ -103,7 +103,7 @@ func (u *Unit) keepsOwnSettings(ctx context.Context, own *launch.Etcd) bool {
 	if !peer.IsSet() || peer.Generated || u.isOnlyForThisMachine(hostOf(peer.Text)) || u.hasSetPeerURL() {
 		return false
 	}
-	dropsTLS := u.Config.PeerScheme() == "https" && !strings.HasPrefix(peer.Text, "https://")
+	dropsTLS := u.Config.PeerScheme() == "https" && !u.Config.AllowsPlainText() && !strings.HasPrefix(peer.Text, "https://")
 	return u.Self.OwnSettings || u.listed && !dropsTLS || u.wasAdopted(ctx)
 }
 

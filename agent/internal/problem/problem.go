@@ -153,6 +153,7 @@ const (
 	unfinishedRestore = "a-restore-is-unfinished"
 	nothingReboots    = "nothing-reboots"
 	changeFailed      = "a-change-has-failed"
+	tlsUnfinished     = "tls-is-unfinished"
 	nextToKubeadm     = "next-to-kubeadm"
 	kubeadmsCA        = "renew-kubeadms-ca-for-etcd"
 )

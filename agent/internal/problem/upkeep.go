@@ -104,7 +104,7 @@ var (
 	DataDir = warning("DataDir", 0, firstSteps, "etcd's data is in {file}, but etcd.data_dir is {file2}", decide("Set etcd.data_dir to {file}", "")).
 		explained("etcd's data is not in the directory that `etcd.data_dir` names. The agent uses the directory that etcd uses.", "In quorumd.yaml, set `etcd.data_dir` to the directory that `quorumd status` shows. Then restart the agent.")
 	PeerURL = warning("PeerURL", 0, firstSteps, "{this node}'s member has the peer URL {name}, but quorumd.yaml gives {name2}, so etcd keeps its old settings", decide("Correct the settings in quorumd.yaml, then run", newAgent)).
-		explained("The settings in quorumd.yaml would change the peer URL of this node's member, for example because TLS was turned on after the node had joined. The other members could not reach the member at the new URL. So etcd on this node keeps its old settings.", "Correct the settings in quorumd.yaml (`etcd.peer_ca_file`, `etcd.peer_port`), then run `systemctl restart quorumd`.")
+		explained("The settings in quorumd.yaml would change the peer URL of this node's member, for example because TLS was turned on after the node had joined. The other members could not reach the member at the new URL. So etcd on this node keeps its old settings.", "Correct the settings in quorumd.yaml (`etcd.peer_ca_file`, `etcd.peer_port`), then run `systemctl restart quorumd`. To turn on TLS, read `quorumd docs turn-on-tls`.")
 )
 
 // A version of etcd has a known fault. {name} is the member's version.

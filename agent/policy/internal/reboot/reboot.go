@@ -11,6 +11,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/restart"
+	"github.com/quorumd/quorumd/agent/policy/internal/rounds"
 )
 
 // trackLock records since when no other node has held the lock. If another node has acquired and
@@ -39,6 +40,9 @@ func Decide(p *know.Pass) model.Verdict {
 		return ver
 	}
 	if ver, due := restart.FallBack(p); due {
+		return ver
+	}
+	if ver, due := rounds.Step(p); due {
 		return ver
 	}
 	if ver, ok := continueUndo(p); ok {

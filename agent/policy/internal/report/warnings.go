@@ -17,6 +17,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/leave"
 	"github.com/quorumd/quorumd/agent/policy/internal/reboot"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
+	"github.com/quorumd/quorumd/agent/policy/internal/rounds"
 	"github.com/quorumd/quorumd/agent/policy/internal/trouble"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
@@ -82,6 +83,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	v2Warning(p, w)
 	recovery.RecoveredWarning(p, w)
 	trouble.LogWarnings(p, w)
+	rounds.Warning(p, w)
 	return w.All
 }
 

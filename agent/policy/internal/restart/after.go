@@ -10,6 +10,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/rounds"
 )
 
 // servesWithin is how long a restarted etcd can take until it serves. A large database needs minutes.
@@ -56,7 +57,7 @@ func awaited(p *know.Pass, h model.Holder) string {
 			return "the member has links to all healthy voters"
 		}
 	}
-	return ""
+	return rounds.Awaited(p)
 }
 
 // linked reports whether this node's member reaches another one, and that one does not report the opposite.

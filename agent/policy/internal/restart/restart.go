@@ -13,6 +13,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/rounds"
 	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 )
 
@@ -42,7 +43,7 @@ func Step(p *know.Pass) model.Verdict {
 	}
 	ver := disrupt.Step(p, disrupt.Disruption{
 		LockReason: model.LockForChange, Text: purpose(p), StartReason: model.ApplyingChange,
-		OwnBlocker:    func() (model.Verdict, bool) { return notDue(p) },
+		OwnBlocker:    func() (model.Verdict, bool) { return notDue(p, p.Config.StaleAfter) },
 		OthersBlocker: func(maxAge time.Duration) (model.Verdict, bool) { return blocker(p, maxAge) },
 		Prepare:       func(model.Holder) (model.Verdict, bool) { return prepare(p) },
 		Do:            func(h model.Holder) model.Verdict { return restartNow(p, h) },
@@ -78,7 +79,7 @@ func Refusal(p *know.Pass) say.Text {
 
 // purpose returns what a restart would change.
 func purpose(p *know.Pass) string {
-	return cmp.Or(Brief(p.View.Change.Value.Pending), "restart")
+	return cmp.Or(Brief(p.View.Change.Value.Pending), p.View.Change.Value.TLS.Round(), "restart")
 }
 
 // openRequest returns the request for this node's member, if it is open.
@@ -100,7 +101,7 @@ func end(r model.RestartRequest, state model.RequestState, err say.Text) model.V
 func hasFailed(r model.RestartRequest) bool { return r.State == model.RequestFailed }
 
 // notDue returns why this node does not ask for the lock now. It returns false if it does.
-func notDue(p *know.Pass) (model.Verdict, bool) {
+func notDue(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	r, open := openRequest(p)
 	if !open || slices.ContainsFunc(p.View.Lock.Value.Restarts, hasFailed) {
 		return model.Verdict{Reason: model.Idle}, true
@@ -117,19 +118,44 @@ func notDue(p *know.Pass) (model.Verdict, bool) {
 	c := p.View.Change.Value
 	isUnneeded := !r.Always && len(c.Pending) == 0
 	// The operator can have made or corrected the change just before the request.
-	if (isUnneeded || c.Failure != "") && !know.ReadSince(p, model.SourceChange, p.View.Change, p.State.Change.RequestSeen) {
+	if (isUnneeded || c.Failure != "" || c.TLS.Goal != 0) && !know.ReadSince(p, model.SourceChange, p.View.Change, p.State.Change.RequestSeen) {
 		return readingUnit(p), true
 	}
 	if c.NewConfig {
 		return end(r, model.RequestFailed, warn.Describe(p.Config, problem.CorrectionUnread, FailureText(c))), true
 	}
-	if isUnneeded {
-		return end(r, model.RequestUnneeded, say.Text{}), true
+	if ver, lacks := lacksRound(p, r, maxAge); lacks && len(c.Pending) == 0 {
+		return ver, true
 	}
 	if others := othersFirst(p); others != "" {
 		return model.Verdict{Reason: model.AwaitLock}.Sayingf("{this node}'s member leads, so it restarts after %s", others), true
 	}
 	return model.Verdict{}, false
+}
+
+// lacksRound returns the verdict for a request without a pending change. It returns false if etcd restarts all the same.
+func lacksRound(p *know.Pass, r model.RestartRequest, maxAge time.Duration) (model.Verdict, bool) {
+	t := p.View.Change.Value.TLS
+	switch stage, why := rounds.Next(p, maxAge); {
+	case r.Always && (!t.HasRound() || t.Manual):
+		return model.Verdict{}, false
+	case why.Reason != "":
+		return why, true
+	case stage == t.Runs:
+		return end(r, model.RequestUnneeded, say.Text{}), !r.Always
+	case t.Manual:
+		return end(r, model.RequestUnneeded, say.Text{}), true
+	}
+	return model.Verdict{}, false
+}
+
+// nextStage returns the stage that the agent writes into etcd's unit, or 0.
+func nextStage(p *know.Pass) model.TLSStage {
+	if p.View.Change.Value.TLS.Manual {
+		return 0
+	}
+	stage, _ := rounds.Next(p, p.Config.FreshWithin)
+	return stage
 }
 
 // othersFirst names the voters with an open request if this node's member leads. The leadership then moves
@@ -169,7 +195,7 @@ func restartNow(p *know.Pass, h model.Holder) model.Verdict {
 	ver, blocked := lastCheck(p)
 	if !blocked {
 		return model.Verdict{Reason: model.ApplyingChange, Detail: purpose(p),
-			Action: model.ApplyChange{Slot: h.Since, Version: p.View.Change.Value.Version, Initial: p.InitialMembers()}}
+			Action: model.ApplyChange{Slot: h.Since, Version: p.View.Change.Value.Version, Initial: p.InitialMembers(), TLS: nextStage(p)}}
 	}
 	if ver.Action != nil || disrupt.KeepDespite(p, ver, waits.BlockedLimit) {
 		return ver
@@ -185,7 +211,7 @@ func lastCheck(p *know.Pass) (model.Verdict, bool) {
 	if u := p.View.Unit.Value; u.Active == "deactivating" || u.Queued() {
 		return model.Verdict{Reason: model.HealthUnknown, Detail: "systemd stops or restarts etcd"}, true
 	}
-	if ver, blocked := notDue(p); blocked {
+	if ver, blocked := notDue(p, p.Config.FreshWithin); blocked {
 		return ver, true
 	}
 	if ver, blocked := blocker(p, p.Config.FreshWithin); blocked {

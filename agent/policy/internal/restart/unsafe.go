@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/rounds"
 )
 
 // Blocker returns why this node's etcd must not stop for a restart, a reboot or an operator: its next start
@@ -33,6 +34,9 @@ func Obstacle(p *know.Pass) (model.Verdict, bool) {
 	c := p.View.Change.Value
 	if c.Unusable != "" {
 		return unsafe("%s", c.Unusable)
+	}
+	if ver, blocked := rounds.CheckUnit(p); blocked {
+		return ver, true
 	}
 	if own := p.View.Health[p.Own].Value; c.LacksRoom(own) {
 		return unsafe("the next start would have a quota of %s, which leaves no room for the database of %s, so etcd would refuse all writes: raise etcd.quota, or first compact and defragment etcd",

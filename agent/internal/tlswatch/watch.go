@@ -1,0 +1,112 @@
+// Package tlswatch observes a node's part in turning TLS on or off. What etcd serves is known only from new
+// connections, because health and open connections hide a step that is half done.
+package tlswatch
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+
+	"github.com/quorumd/quorumd/agent"
+	"github.com/quorumd/quorumd/agent/certs"
+	"github.com/quorumd/quorumd/agent/internal/etcdunit"
+	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/units/launch"
+)
+
+// Watch adds [model.TLSState] to the observed changes.
+type Watch struct {
+	agent.Changes
+	Unit      *etcdunit.Unit
+	Sets      member.CertSets
+	View      func() model.View
+	AgentPort int
+
+	mu    sync.Mutex
+	ports ownPorts
+	links triedLinks
+}
+
+// Observe implements [agent.Changes].
+func (w *Watch) Observe(ctx context.Context, own model.Health) (model.Change, error) {
+	c, err := w.Changes.Observe(ctx, own)
+	switch {
+	case err != nil:
+	case w.Unit.Config.TLS == "":
+		c.TLS.Obstacle = w.missingKey()
+	default:
+		c.TLS, err = w.observe(ctx, c.Runs)
+	}
+	return c, err
+}
+
+// missingKey describes a configuration that would change TLS without the rounds, or returns "".
+func (w *Watch) missingKey() string {
+	u := w.Unit
+	switch {
+	case u.IsBetweenStages():
+		return "etcd has TLS beside plain text, but etcd.tls is not set: keep the certificates in quorumd.yaml, and set it to optional, required or off"
+	case u.Config.PeerCAFile != "" && u.WrittenStage() == model.TLSNone:
+		return "quorumd.yaml has certificates, but the member has joined without TLS: set etcd.tls to optional"
+	}
+	return ""
+}
+
+func (w *Watch) observe(ctx context.Context, runs bool) (model.TLSState, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	u, v := w.Unit, w.View()
+	t := model.TLSState{Goal: u.Config.TLSGoal(), Manual: u.Self.OwnSettings || v.Record.Adopted}
+	state, service, err := u.Conn.StateAndService(ctx, u.Config.Unit)
+	if err != nil {
+		return t, err
+	}
+	next := launch.Read(service.Unit)
+	if t.Next = etcdunit.StageOfUnit(next); !runs {
+		return t, nil
+	}
+	var tries sync.WaitGroup
+	tries.Go(func() { t.Reaches, t.Unreached = w.tryLinks(ctx, &v) })
+	t.Runs, t.PeerScheme = w.readPorts(ctx, state.InvocationID)
+	tries.Wait()
+	if t.Manual && t.HasRound() {
+		t.Settings = u.MissingFor(t.Runs.Toward(t.Goal), next)
+	}
+	t.Obstacle = w.obstacle(ctx, t, next)
+	return t, nil
+}
+
+// obstacle returns what is against the next round on this node. Wrong certificates never block the way back.
+func (w *Watch) obstacle(ctx context.Context, t model.TLSState, next *launch.Etcd) string {
+	u := w.Unit
+	switch {
+	case t.Next == 0:
+		return "the URLs at which " + u.Config.Unit + " listens fit no round, because only one port has TLS, or a script sets them: correct them, or remove etcd.tls"
+	case !t.Manual && t.HasRound() && t.Next != u.WrittenStage():
+		return u.Config.Unit + " overrides the URLs at which etcd listens: remove them from the unit, and run systemctl daemon-reload"
+	case !t.HasRound() || t.Goal < t.Runs:
+		return ""
+	case t.Manual:
+		return cmp.Or(strings.Join(u.CertificateObstacles(next), "; "), w.refusesAgent(ctx, t))
+	}
+	cert, key := u.Config.ServerPair()
+	server, _ := certs.New(certs.Files{CA: u.Config.CAFile, Cert: cert, Key: key}, nil) // the configuration has all files
+	if why := cmp.Or(server.NotValidFor(u.Node().ClientHost()), w.Sets.Peer.NotValidFor(u.Node().Host)); why != "" {
+		return why + ": replace it"
+	}
+	return w.refusesAgent(ctx, t)
+}
+
+// refusesAgent returns why the agent would lose its member together with plain text, or "".
+func (w *Watch) refusesAgent(ctx context.Context, t model.TLSState) string {
+	if t.Runs < model.TLSLoaded {
+		return ""
+	}
+	if err := w.refusal(ctx, w.Sets.Client, w.Unit.Ports.Client); err != nil {
+		return fmt.Sprintf("%v: correct the certificates", err)
+	}
+	return ""
+}

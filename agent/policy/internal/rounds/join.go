@@ -1,0 +1,61 @@
+package rounds
+
+import (
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Adapt gives a copy of the view the peer URL that this node has or would get in the present round, and adds why it
+// cannot join in that round. All other rules then need not know about rounds.
+func Adapt(goal model.TLSStage, v *model.View) {
+	if v.Self.PeerURL == "" {
+		return
+	}
+	if goal != 0 {
+		v.Self.PeerURL = peerURL(goal, v)
+	}
+	if why := joinObstacle(goal, v); why != "" {
+		v.JoinObstacles.Value = append(slices.Clone(v.JoinObstacles.Value), why)
+	}
+}
+
+func peerURL(goal model.TLSStage, v *model.View) string {
+	plain := model.WithScheme("http", v.Self.PeerURL)
+	for _, m := range v.Members.Value.Members {
+		i := slices.IndexFunc(m.PeerURLs, func(u string) bool { return model.WithScheme("http", u) == plain })
+		if i >= 0 && (v.Members.Known() || m.ID == v.Record.Member) {
+			return m.PeerURLs[i]
+		}
+	}
+	if goal == model.TLSPeers && !v.Self.OwnSettings && hasPlainPeer(v) {
+		return plain
+	}
+	return v.Self.PeerURL
+}
+
+func hasPlainPeer(v *model.View) bool {
+	return v.Members.Known() && slices.ContainsFunc(v.Members.Value.Members, func(m model.Member) bool { return !hasScheme(m, "https") })
+}
+
+func joinObstacle(goal model.TLSStage, v *model.View) string {
+	if goal == model.TLSOnly && hasPlainPeer(v) {
+		return "a member has no TLS to the others yet, so " + skipped
+	}
+	own := v.Change.Value.TLS
+	for id, f := range v.Peers {
+		c := f.Value.Change
+		if c == nil || c.TLS.Goal == 0 || !v.Members.Value.HasInstance(id) {
+			continue
+		}
+		hasTLS := max(c.TLS.Runs, c.TLS.Next) >= model.TLSPeers
+		isTooFarApart := own.Next == model.TLSNone && hasTLS || own.Next >= model.TLSPeers && c.TLS.Runs == model.TLSNone
+		switch {
+		case goal == 0 && hasTLS && !model.IsHTTPS(v.Self.PeerURL):
+			return "the members use TLS: give quorumd.yaml their certificates and their value of etcd.tls"
+		case v.Self.OwnSettings && isTooFarApart:
+			return "the members have other TLS settings than etcd's unit: give it theirs, and restart the agent"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
+)
+
+// tlsStates has what the agent of each voter with etcd.tls reports, by node.
+type tlsStates map[string]model.TLSState
+
+func tlsStatesOf(s peer.Status) tlsStates {
+	all := tlsStates{}
+	for _, m := range s.Members.List {
+		if m.Change != nil && m.Change.TLS.Goal != "" && !m.Learner {
+			all[m.Instance] = m.Change.TLS.State()
+		}
+	}
+	return all
+}
+
+func (all tlsStates) some(has func(model.TLSState) bool) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(all)), has)
+}
+
+// warnBeforeRound says what the next round can cost.
+func (a *app) warnBeforeRound(s peer.Status) {
+	all := tlsStatesOf(s)
+	if all.some(model.TLSState.HasRound) && s.Members.Voters() < 3 {
+		a.ui.say("warning: with fewer than three members, etcd pauses during each restart.")
+	}
+	if all.some(func(t model.TLSState) bool { return t.Goal == model.TLSOnly && t.Runs == model.TLSPeers }) {
+		a.ui.say("warning: this round locks out each client without TLS. The agents cannot see which addresses still connect that way, because etcd does not report it.")
+		a.ui.say("To stop, run '%s'. To find such clients, read 'quorumd docs turn-on-tls'.", model.CancelCommand)
+	}
+}
+
+// hasFurtherRound reports whether the members need another restart to reach what etcd.tls asks for. Each further
+// round needs a member that has moved in the last one.
+func (a *app) hasFurtherRound(ctx context.Context, agent *control.Client, before tlsStates) (bool, error) {
+	if len(before) == 0 {
+		return false, nil
+	}
+	status, err := awaitAgents(ctx, agent, true)
+	if err != nil {
+		return false, err
+	}
+	now := tlsStatesOf(status)
+	switch {
+	case !now.some(func(t model.TLSState) bool { return t.Runs != t.Goal }):
+		a.sayGoal(status, now)
+		return false, nil
+	case maps.EqualFunc(before, now, func(a, b model.TLSState) bool { return a.Runs == b.Runs && a.Next == b.Next }):
+		return false, errors.New("not all members have what etcd.tls asks for; to see the next step, run: quorumd status")
+	}
+	a.ui.say("The change of TLS needs a further round.")
+	return true, nil
+}
+
+// sayGoal prints the result, if all members have the same.
+func (a *app) sayGoal(s peer.Status, all tlsStates) {
+	goal := all[s.Instance].Goal
+	if len(all) != s.Members.Voters() || all.some(func(t model.TLSState) bool { return t.Goal != goal }) {
+		return
+	}
+	a.ui.say("%s", map[model.TLSStage]string{
+		model.TLSNone:  "No member uses TLS. You can now remove etcd.tls and the certificates from quorumd.yaml.",
+		model.TLSPeers: "All members serve TLS, and still accept clients without it. When each client uses TLS, set etcd.tls to required.",
+		model.TLSOnly:  "All members refuse plain text.",
+	}[goal])
+}
+
+// printRoundSettings prints what the operator's unit on this node lacks, unless another member must come first.
+func (u *ui) printRoundSettings(s peer.Status) {
+	c := s.Etcd.Change
+	if c == nil || len(c.TLS.Settings) == 0 || s.Members == nil {
+		return
+	}
+	own, all := c.TLS.State(), tlsStatesOf(s)
+	comesFirst := func(t model.TLSState) bool {
+		return t.Goal != own.Goal || t.Runs == 0 || t.LagsBehind(own) || t.SkipsPhase()
+	}
+	if len(all) < s.Members.Voters() || all.some(comesFirst) {
+		return
+	}
+	fmt.Fprintln(u.out, "settings of the next round, for etcd's unit on this node:")
+	for _, line := range c.TLS.Settings {
+		fmt.Fprintf(u.out, "  %s\n", clean(line))
+	}
+	fmt.Fprintln(u.out, "to apply them, run: systemctl daemon-reload && quorumd restart")
+}
