@@ -62,6 +62,7 @@ func (m *machine) effectLocal(act model.Action, applied func()) error {
 	case model.StartEtcd:
 		applied()
 		m.w.backups.withdrawFinal(m.disk.data.cluster)
+		m.startNewMember(act)
 		m.disk.allowed, m.disk.initial = true, act.Initial
 		if m.etcd.unit.Stopped() || m.etcd.unit.Down() {
 			m.wrong.starting = m.ignoresSettings()
@@ -205,6 +206,10 @@ func (a *agent) effectEtcd(call *call, applied func()) error {
 		c.saveReport(act)
 	case model.EndRestartRequest:
 		c.endRestartRequest(act.Result)
+	case model.UpdatePeerURL:
+		return c.updatePeerURL(a.m, act)
+	case model.RequestRound:
+		return c.requestRound(act)
 	case model.EndDefragRequest:
 		return c.endDefragRequest(a.m.id, act.Err)
 	case model.EndNoSpace:

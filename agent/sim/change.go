@@ -18,6 +18,7 @@ type start struct {
 	name    string // empty for what a machine has at first
 	version model.Version
 	flaw    flaw
+	tls     model.TLSStage // 0 without Options.TLS
 }
 
 // flaw is how etcd fails with a change.
@@ -202,12 +203,20 @@ func (a *agent) observeChange(began time.Time) func() bool {
 	if a.m.etcd.running && c.failed == c.next {
 		is.Failure = c.failure
 	}
-	return func() bool { return storeAny(&a.View.Change, is, began, nil) }
+	is.TLS = a.m.tlsState()
+	return func() bool {
+		changed := storeAny(&a.View.Change, is, began, nil)
+		if changed && a.w.opt.TLS {
+			a.w.touch(model.SourcePeers)
+		}
+		return changed
+	}
 }
 
 // applyChange restarts etcd for a change.
 func (m *machine) applyChange(act model.ApplyChange) {
 	if !act.Corrects {
+		m.takeStage(act.TLS)
 		m.checkChangeStops()
 		m.change.slot, m.change.request = act.Slot, m.w.changes.request
 	}

@@ -12,6 +12,10 @@ import (
 
 // scheduleChanges lets that operator work on a third of the seeds that keep their cluster and its units.
 func (w *world) scheduleChanges() {
+	if w.opt.TLS && w.opt.plan == nil {
+		w.scheduleTLS()
+		return
+	}
 	rng := newStream(w.opt.Seed, forChanges, 0)
 	keepsClusterAndUnits := !w.opt.Owner && !w.opt.Recover && !w.opt.Restore
 	if w.opt.plan != nil || !keepsClusterAndUnits || !rng.chance(1.0/3) {

@@ -25,7 +25,11 @@ const (
 func (m *machine) checkChangeStops() {
 	for _, o := range m.w.machines {
 		restartedBefore := o != m && o.change.request == m.w.changes.request
-		if restartedBefore && o.change.served != m.change.next {
+		unproven := o.change.served != m.change.next
+		if m.w.opt.TLS { // one command can take the members to different stages
+			unproven = o.change.served != o.change.next
+		}
+		if restartedBefore && unproven {
 			m.w.check.fail(m.w.now, ChangeStops, "%s restarts with the change %q, with which %s has never served", m.id, m.change.next.name, o.id)
 		}
 	}

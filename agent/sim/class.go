@@ -15,7 +15,7 @@ const (
 func (i Invariant) Class() Class {
 	switch i {
 	case AdviceRepairs, CommandHelps, WaitEnds, AlarmEnded, BackupsContinue, Converges, CorruptAlarmEnded, DeadLearnerRemoved, FewActions, FreeLockAcquired, HookInTime, LogContinues,
-		QuietAfterLoss, Recovers, RefusedReleasesSlot, ReplacedStopped, ServesAgain, StartedAgain, WrongVoterRepaired:
+		QuietAfterLoss, Recovers, RefusedReleasesSlot, ReplacedStopped, RoundsEnd, ServesAgain, StartedAgain, WrongVoterRepaired:
 		return Progress
 	}
 	return Safety

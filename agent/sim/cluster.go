@@ -19,6 +19,7 @@ type cluster struct {
 	joins    map[string]model.InstanceID         // the instance that wants to join, by peer URL
 	links    map[model.MemberID]model.InstanceID // the instance of each member, as recorded in etcd
 	lock     lock
+	round    string // the last one that an agent has requested
 	noSpace  bool
 	contents contents
 	corrupt  corruptAlarm
@@ -172,7 +173,7 @@ func (c *cluster) find(id model.MemberID) *member {
 
 func (c *cluster) byURL(url string) *member {
 	for _, m := range c.members {
-		if m.url == url {
+		if c.w.isSamePeer(m.url, url) {
 			return m
 		}
 	}

@@ -60,6 +60,8 @@
 // adapter of this platform and the command quorumd restore, which have their own tests. It calls the
 // command's real rule for whether the old cluster can return (static_restore.go).
 //
+// With Options.TLS, an operator turns TLS on and off, and also skips, cancels, repeats and undoes steps (tls_operator.go).
+//
 // With Options.Owner, another program starts etcd on these machines, and changes its members (owner.go).
 //
 // A group can keep an unhealthy instance until its replacement is in service. During the outage of a

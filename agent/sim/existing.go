@@ -29,6 +29,11 @@ func (w *world) drawExisting() {
 	for n := range w.plan.desired {
 		initial = append(initial, model.InitialMember{Name: fmt.Sprintf("etcd%d", n), PeerURL: fmt.Sprintf("https://etcd%d.example.com:2380", n)})
 	}
+	if w.opt.TLS {
+		for n, i := range initial {
+			initial[n].PeerURL = model.WithScheme("http", i.PeerURL)
+		}
+	}
 	const token = "etcd-cluster"
 	c := w.form(initial, token)
 	for _, i := range initial {

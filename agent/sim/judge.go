@@ -14,6 +14,7 @@ func (w *world) judge() {
 		return
 	}
 	w.judgeChanges()
+	w.judgeTLS()
 	if w.opt.Follow {
 		w.judgeAdvice()
 		return

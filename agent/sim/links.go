@@ -30,7 +30,7 @@ func (m *machine) links() (model.Links, error) {
 		if o == nil || o == m {
 			continue
 		}
-		if m.linked(o) && m.talksToPeers() && o.talksToPeers() {
+		if m.linked(o) && m.talksToPeers() && o.talksToPeers() && o.listensAsListed(other) {
 			links.Reaches = append(links.Reaches, other.id)
 		}
 	}

@@ -81,11 +81,15 @@ func (m *machine) startAgent() {
 	if m.agent != nil || !m.on || m.w.now < m.installedAt {
 		return
 	}
+	if m.w.opt.TLS {
+		m.readTLS()
+	}
 	self := model.Self{
 		Instance: m.id, ClusterName: clusterName, Machine: "machine-" + string(m.id), Boot: m.bootID(),
 		PeerURL: m.peerURL(), ClientURL: m.clientURL(),
 	}
 	cfg := m.w.cfg
+	cfg.TLSGoal = m.tls.goal
 	if v := m.w.opt.Variant; v != nil && v.Config != nil {
 		v.Config(&cfg)
 	}

@@ -302,7 +302,7 @@ func (m *machine) voter() (*cluster, *member) {
 func (c *cluster) noteRemoval(e *member) {
 	for _, m := range c.w.notTerminated() {
 		mayBeCause := c.w.etcds.secret || m.version.Minor != c.minVersion.Minor
-		if failed := e.learner && e.url == m.peerURL() && !m.sound(e.addedAt); failed && mayBeCause {
+		if failed := e.learner && m.w.isSamePeer(e.url, m.peerURL()) && !m.sound(e.addedAt); failed && mayBeCause {
 			m.versionFailedAt = c.w.now
 		}
 	}

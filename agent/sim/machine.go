@@ -44,6 +44,7 @@ type machine struct {
 	wrong       wrongEtcd
 	offline     offlineDefrag
 	change      etcdChange
+	tls         tlsNode
 	etcd        etcd
 	// version is the etcd version that the machine's unit starts.
 	version          model.Version
@@ -146,6 +147,9 @@ func (w *world) launch(g *group, d *disk) *machine {
 	m.ip = w.newAddress()
 	ip := fmt.Sprintf("10.0.%d.%d", m.ip/250, m.ip%250)
 	m.urls = [3]string{"https://" + ip + ":2380", "https://" + ip + ":2379", ip}
+	if w.opt.TLS {
+		m.launchWithoutTLS()
+	}
 	if w.plan.skewed {
 		m.skew = m.delays.between(-10*time.Minute, 10*time.Minute)
 	}

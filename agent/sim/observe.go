@@ -245,7 +245,7 @@ func (a *agent) server(excluded model.MemberID) (*machine, *cluster) {
 	var found []*machine
 	own := false
 	for _, o := range a.w.machines {
-		if !o.etcd.running || o.disk.data.member == excluded || !a.m.reaches(o) {
+		if !o.etcd.running || o.disk.data.member == excluded || !a.m.reaches(o) || !a.m.speaksWithEtcd(o) {
 			continue
 		}
 		saved := a.View.Record.Instance == a.m.id && slices.Contains(a.View.Record.Endpoints, o.clientURL())
@@ -304,7 +304,7 @@ func (a *agent) probeURL(url string) (model.Health, error) {
 			break
 		}
 		c := o.cluster()
-		if c.secured {
+		if c.secured || !a.m.speaksWithEtcd(o) {
 			return model.Health{}, errPassword
 		}
 		h := model.Health{Cluster: c.id, Member: o.disk.data.member, Term: c.term, Version: o.version.String(), NoSpace: c.noSpace, ReadOnly: c.noSpace, Serves: c.serves(o)}
@@ -382,7 +382,7 @@ func (a *agent) observePeers(began time.Time) func() bool {
 			continue
 		}
 		n := answer[model.InstanceID, model.Peer]{from: o.id, err: errNoConnection}
-		if a.m.reaches(o) && o.agent != nil && !a.m.unreadablePeers[o.id] {
+		if a.m.reaches(o) && o.agent != nil && !a.m.unreadablePeers[o.id] && a.m.speaksWithAgent(o) {
 			n.value, n.err = o.publish(), nil
 		}
 		all = append(all, n)
@@ -398,7 +398,8 @@ func (m *machine) publish() model.Peer {
 		HasData: m.unmounted || !m.disk.data.empty(), DataCluster: m.dataDir().Cluster, Space: m.agent.space, StoreUse: m.agent.View.StoreUse,
 		BackupRole: m.agent.backupRole, Backup: m.agent.View.Backup.AgeAt(m.clock()), Verify: m.agent.verifyReport(), Origin: m.agent.origin(),
 		NoBackupRoom: m.agent.View.NoBackupRoom, Crashes: m.disk.crashes, Opinion: m.agent.opinion, Fault: m.agent.summary.Fault,
-		Links: m.agent.linkReport(), Breaks: m.agent.View.Breaks, Vitals: m.agent.vitalsReport(), Readiness: m.agent.readiness, Log: model.LogReportOf(&m.agent.View, m.agent.logRole, m.clock()),
+		Change: m.agent.changeReport(),
+		Links:  m.agent.linkReport(), Breaks: m.agent.View.Breaks, Vitals: m.agent.vitalsReport(), Readiness: m.agent.readiness, Log: model.LogReportOf(&m.agent.View, m.agent.logRole, m.clock()),
 	}
 	if r := m.disk.record; r.Instance == m.id {
 		p.Proposal, p.Member, p.Cluster, p.Terminating = r.Proposal, r.Member, r.Cluster, r.Terminating != nil

@@ -70,8 +70,8 @@ func reportWith(t *testing.T, r Result, again string) {
 
 // replay returns the command that runs one random seed again.
 func replay(o Options) string {
-	return fmt.Sprintf("make replay FLAGS='-seed %d -recovery=%t -restore=%t -static=%t -owner=%t -follow=%t -dense=%t'",
-		o.Seed, o.Recover, o.Restore, o.Static, o.Owner, o.Follow, o.DenseData)
+	return fmt.Sprintf("make replay FLAGS='-seed %d -recovery=%t -restore=%t -static=%t -owner=%t -follow=%t -tls=%t -dense=%t'",
+		o.Seed, o.Recover, o.Restore, o.Static, o.Owner, o.Follow, o.TLS, o.DenseData)
 }
 
 // TestSeeds runs the real policy on many seeds, for one virtual day on each seed.
@@ -79,7 +79,7 @@ func TestSeeds(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	if *oneSeed >= 0 {
-		r := Run(Options{Seed: uint64(*oneSeed), Full: testing.Verbose(), Recover: *recovery, Restore: *restore, Static: *static, Owner: *owner, Follow: *follow, DenseData: isDense(uint64(*oneSeed))})
+		r := Run(Options{Seed: uint64(*oneSeed), Full: testing.Verbose(), Recover: *recovery, Restore: *restore, Static: *static, Owner: *owner, Follow: *follow, TLS: *withTLS, DenseData: isDense(uint64(*oneSeed))})
 		if len(r.Violations) == 0 {
 			for _, l := range r.Transcript {
 				t.Log(l)
@@ -113,6 +113,10 @@ func mode(o Options) string {
 	case o.Follow:
 		o.Follow = false
 		return "TestAdvice/" + mode(o)
+	case o.TLS && o.Static:
+		return "TestStaticTLS"
+	case o.TLS:
+		return "TestTLS"
 	case o.Owner:
 		return "TestOwner"
 	case o.Static:
@@ -132,7 +136,7 @@ const maxTranscripts = 3
 // fails the test, unless knownStalls lists it.
 func runSeeds(t *testing.T, o Options) totals {
 	n := *seeds
-	if o.Static || o.Owner {
+	if o.Static || o.Owner || o.TLS {
 		n = *staticSeeds
 	} else if o.Follow {
 		n = cmp.Or(*adviceSeeds, max(1, n/5))

@@ -13,7 +13,7 @@ import (
 
 var (
 	static      = flag.Bool("static", false, "run the seed on the platform static")
-	staticSeeds = flag.Int("static-seeds", 2, "number of seeds for each of TestStatic and TestOwner")
+	staticSeeds = flag.Int("static-seeds", 2, "number of seeds for each of TestStatic, TestOwner, TestTLS and TestStaticTLS")
 )
 
 // TestStatic runs seeds on the platform static, for three virtual days on each seed.

@@ -14,6 +14,8 @@ import (
 // changes the decision that Next returns. Config changes the settings that Next gets.
 // Invariant is the rule that must catch the broken policy.
 type Variant struct {
+	// TLS is set if the mistake shows only with Options.TLS.
+	TLS          bool
 	Name         string
 	Invariant    Invariant
 	Recover      bool                // the agents recover a lost quorum in the runs of this policy
@@ -37,7 +39,7 @@ type Variant struct {
 
 // Variants lists the broken policies.
 func Variants() []Variant {
-	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), revisionVariants(), tagVariants(), lastDataVariants(), backupVariants(), logVariants(), lyingVariants(), localVariants(), outageVariants(), pauseVariants(), drainVariants(), crashVariants(), slowVariants(), offlineVariants(), changeVariants(), fullVariants(), spaceVariants(), dataVariants(), staticVariants(), ownerVariants(), breakVariants(), reportVariants(), adviceVariants()), []Variant{
+	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), revisionVariants(), tagVariants(), lastDataVariants(), backupVariants(), logVariants(), lyingVariants(), localVariants(), outageVariants(), pauseVariants(), drainVariants(), crashVariants(), slowVariants(), offlineVariants(), changeVariants(), tlsVariants(), fullVariants(), spaceVariants(), dataVariants(), staticVariants(), ownerVariants(), breakVariants(), reportVariants(), adviceVariants()), []Variant{
 		{Name: "etcd stopped because its unit is unknown", Invariant: VoterRuns, Decide: stopUnknown},
 		{Name: "lock ignored", Invariant: OneDisrupted, View: ignoreLock, Decide: removeUnmarked},
 		{Name: "all other voters treated as healthy", Invariant: QuorumKept, View: allHealthy},

@@ -29,6 +29,8 @@ var caughtIn = map[string]*scene{
 	"change continues without a result":                      &firstMemberIsLost,
 	"restart into any version":                               &versionIsSkipped,
 	"reboot into any version":                                &rebootWouldSkip,
+	"round ignores the other members":                        &tlsIsRepeated,
+	"peer URL is never updated":                              &tlsIsAdded,
 	"restart on entries of 3.5":                              &twoUpgrades,
 	"fallback without a quorum":                              &changeStartsWithoutQuorum,
 	"correction waits for the member":                        &badSettingIsUndone,
@@ -169,9 +171,9 @@ const (
 
 // control names a run of the real policy. The scene is nil for random faults.
 type control struct {
-	scene                           *scene
-	seed                            uint64
-	recover, restore, static, owner bool
+	scene                                *scene
+	seed                                 uint64
+	recover, restore, static, owner, tls bool
 }
 
 // controls runs each control once, because many broken policies share a scene.
@@ -184,7 +186,7 @@ func (all *controls) of(c control, run func(Options) Result) Result {
 	all.mu.Lock()
 	if all.results[c] == nil {
 		all.results[c] = sync.OnceValue(func() Result {
-			o := Options{Seed: c.seed, Recover: c.recover, Restore: c.restore, Static: c.static, Owner: c.owner}
+			o := Options{Seed: c.seed, Recover: c.recover, Restore: c.restore, Static: c.static, Owner: c.owner, TLS: c.tls}
 			return Result{Violations: run(o).Violations} // without the large transcript
 		})
 	}
@@ -212,7 +214,7 @@ func TestVariants(t *testing.T) {
 				r := run(Options{Seed: seed, Variant: &v})
 				if i := slices.IndexFunc(r.Violations, intended); i >= 0 {
 					t.Logf("seed %d: %s", seed, r.Violations[i])
-					intact := controls.of(control{caughtIn[name], seed, v.Recover, v.Restore, v.Static, v.Owner}, run)
+					intact := controls.of(control{caughtIn[name], seed, v.Recover, v.Restore, v.Static, v.Owner, v.TLS}, run)
 					if violates(intact, Safety) || slices.ContainsFunc(intact.Violations, intended) {
 						t.Errorf("seed %d: the real policy also violates invariants: %v", seed, intact.Violations)
 					}

@@ -26,6 +26,8 @@ type Options struct {
 	Static bool
 	// Owner lets another program own etcd (owner.go). It implies Static.
 	Owner bool
+	// TLS lets an operator turn TLS on and off (tls.go).
+	TLS bool
 	// Follow leaves the cluster to an operator who only follows the advice, once the faults have stopped.
 	Follow bool
 	// DenseData lets the data go wrong on each seed, and five times as often.
@@ -70,6 +72,9 @@ func (o Options) withDefaults() Options {
 		if o.Static || o.Variant != nil && o.Variant.Static { // machines return after days
 			o.Length = 66 * time.Hour
 		}
+		if o.TLS { // its operator causes many more faults in each hour
+			o.Length = 8 * time.Hour
+		}
 		if o.Follow { // such a run tests the time after the faults
 			o.Length, o.Quiet = max(2*time.Hour, o.Length/6), 10*time.Hour
 		}
@@ -96,6 +101,7 @@ func (w *world) simulate() Result {
 // world is the whole simulation.
 type world struct {
 	changes changes
+	tls     tlsWorld
 	marked  map[say.Text]bool // the texts that have passed checkMarks
 
 	opt   Options
@@ -198,8 +204,9 @@ func newWorld(o Options) *world {
 	if v := o.Variant; v != nil {
 		w.opt.Recover, w.opt.Restore = o.Recover || v.Recover, o.Restore || v.Restore
 		w.opt.Static, w.opt.Follow = o.Static || v.Static, o.Follow || v.Follow
-		w.opt.Owner = o.Owner || v.Owner
+		w.opt.Owner, w.opt.TLS = o.Owner || v.Owner, o.TLS || v.TLS
 	}
+	w.changes = changes{enabled: w.opt.TLS, onlySettings: w.opt.TLS}
 	w.opt.Static = w.opt.Static || w.opt.Owner
 	w.cfg.Recover = w.opt.Recover || w.opt.Restore
 	w.planBackups()
@@ -345,6 +352,9 @@ func (w *world) touch(sources ...model.Source) {
 		}
 		for _, s := range sources {
 			m.agent.touch(s)
+			if w.opt.TLS && (s == model.SourceMembers || s == model.SourcePeers) { // the agent tries its links again
+				m.touchChange()
+			}
 		}
 	}
 }

@@ -1,0 +1,63 @@
+package sim
+
+import (
+	"maps"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// The invariants of turning TLS on and off.
+const (
+	// StagesFit requires that no restart takes a member to a stage that another voter, or its agent, cannot work with.
+	StagesFit Invariant = "StagesFit"
+	// RoundsEnd requires that each member of a healthy cluster has the operator's goal in the end, under the right peer URL.
+	RoundsEnd Invariant = "RoundsEnd"
+)
+
+func (m *machine) checkStagesFit() {
+	c, stage := m.cluster(), m.change.next.tls
+	for _, e := range c.members {
+		o := c.host(e.id)
+		if o == nil || o == m || e.learner {
+			continue
+		}
+		other := o.change.running.tls
+		lacksCertificates := min(stage, other) == model.TLSNone && max(stage, other) >= model.TLSPeers
+		closesTooEarly := stage == model.TLSOnly && (other < model.TLSPeers || o.tls.goal == 0)
+		if lacksCertificates || closesTooEarly || !o.listensAsListed(e) {
+			m.w.check.fail(m.w.now, StagesFit, "%s restarts at the TLS stage %d, while %s has the stage %d and the URL %s", m.id, stage, o.id, other, e.url)
+		}
+	}
+}
+
+func (w *world) judgeTLS() {
+	c := w.current()
+	if w.tls.goal == 0 || c == nil || w.lossReason() != "" || w.group.desired == 0 || !w.mayRestart() {
+		return
+	}
+	for _, m := range c.holders() {
+		if e := c.find(m.disk.data.member); m.change.running.tls != w.tls.goal || !m.listensAsListed(e) {
+			w.check.fail(w.now, RoundsEnd, "%s has the TLS stage %d and the URL %s, want the stage %d", m.id, m.change.running.tls, e.url, w.tls.goal)
+		}
+	}
+}
+
+func tlsVariants() []Variant {
+	return []Variant{
+		{Name: "round ignores the other members", Invariant: StagesFit, TLS: true, View: copyOwnStage},
+		{Name: "peer URL is never updated", Invariant: RoundsEnd, TLS: true, View: func(_ model.Config, v *model.View) { v.Change.Value.TLS.PeerScheme = "" }},
+	}
+}
+
+// copyOwnStage lets each other member seem to be as far as this node's.
+func copyOwnStage(_ model.Config, v *model.View) {
+	v.Peers = maps.Clone(v.Peers)
+	for id, f := range v.Peers {
+		if f.Value.Change != nil {
+			c := *f.Value.Change
+			c.TLS.Runs, c.TLS.Next = v.Change.Value.TLS.Runs, v.Change.Value.TLS.Runs
+			f.Value.Change = &c
+			v.Peers[id] = f
+		}
+	}
+}
