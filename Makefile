@@ -189,7 +189,7 @@ lock-histories: etcd
 # platform static, with and without an owner of etcd. make test-all simulates only a few seeds.
 # The timeout is long, because in make check this target gets only what the fleets leave of the processors.
 sim:
-	$(TEST) ./agent/sim $(or $(only),-run "^Test(Seeds|Recovery|Restore|Static|Owner|Advice)$$") -count=1 -timeout 6h -seeds $(SEEDS) -from $(FROM) -static-seeds $(STATIC_SEEDS) $(FLAGS)
+	$(TEST) ./agent/sim $(or $(only),-run "^Test(Seeds|Recovery|Restore|Static|Owner|Advice|TLS|StaticTLS)$$") -count=1 -timeout 6h -seeds $(SEEDS) -from $(FROM) -static-seeds $(STATIC_SEEDS) $(FLAGS)
 
 # Runs the tests with the race detector. The tests in UNRACED have no concurrent code, or would take
 # ten times longer. The simulator uses one goroutine for each run, except in TestRealAgents.
@@ -294,6 +294,11 @@ restores: etcd
 HISTORY_SEEDS ?= 12
 histories: etcd
 	$(TEST) $(TAGS),faults -vet=off -count=1 -parallel 64 -timeout 90m -v $(only) ./test/histories -seeds $(HISTORY_SEEDS) $(FLAGS)
+
+# Turns TLS on and off with real agents and etcd. It needs no root.
+.PHONY: tls-rounds
+tls-rounds: etcds
+	$(TEST) $(TAGS),faults -vet=off -count=1 -parallel 64 -timeout 90m -v $(only) ./test/tlsrounds $(FLAGS)
 
 # Cuts the power of nodes in QEMU. The first run installs QEMU from Debian, which needs root.
 .PHONY: power

@@ -10,6 +10,7 @@
 //	test/e2e/updateengine       a program for these hosts that imitates Flatcar's update_engine
 //	test/restores               quorumd restore, with an operator who interrupts, repeats and answers late
 //	test/histories              quorumd backup history and its undo, after elections, recoveries and other events
+//	test/tlsrounds              turns TLS on and off while clients write
 //	test/advicecoverage         test/e2e runs each command that quorumd status can advise
 //	test/etcdctl                runs each printed command of etcdctl, with TLS, authentication and a proxy
 //	test/gateway                what etcd's HTTP gateway serves without a login, with real agents

@@ -77,7 +77,7 @@ func gatePlan() plan {
 		first: []part{{name: "fmt"}, {name: "size"}, {name: "compile"}, {name: "test"}},
 		phases: [][]part{
 			{{name: "race", vars: []string{"PACKAGES=$(CONCURRENT)"}}, {name: "etcd-versions", vars: []string{"VERSIONS=3.5"}}, {name: "emulator-check"}},
-			{{name: "test-all", restOf: "$(OTHERS)"}, {name: "demo"}, histories},
+			{{name: "test-all", restOf: "$(OTHERS)"}, {name: "demo"}, histories, {name: "tls-rounds", vars: []string{"RUN=^TestOneMember$$"}}},
 			{
 				{name: "journeys", target: "e2e", vars: []string{"PACKAGES=./test/e2e", journeys, frugalHosts}},
 				{name: "e2e", vars: []string{"PACKAGES=./test/e2e", gateHosts, frugalHosts}},
@@ -99,7 +99,7 @@ func checkPlan() plan {
 		phases: [][]part{
 			// Linux shares the processors among sessions. All fleets of faults are one session, but each
 			// service on a host of e2e has its own. So busy hosts would starve these fleets.
-			{{name: "faults"}, {name: "upgrade"}, {name: "restores"}},
+			{{name: "faults"}, {name: "upgrade"}, {name: "restores"}, {name: "tls-rounds"}},
 			{{name: "histories"}},   // two of its clusters count as one fleet
 			{{name: "arm64-check"}}, // emulated agents need several times the processor time
 			{{name: "e2e"}, {name: "demo"}, {name: "try-check"}, {name: "emulator-check"}},

@@ -216,7 +216,7 @@ func (h *Host) rebootOnRequest(on context.Context, m *fakesystemd.Host) {
 	}
 	h.cutPowerLocked()
 	h.power.Unlock()
-	if inst, _ := h.fleet.Cloud.Instance(h.ID); !h.failsNextBoot.Swap(false) && inst.State == fakeaws.Running {
+	if inst, _ := h.fleet.Cloud.Instance(h.ID); !h.failsNextBoot.Swap(false) && (inst.State == fakeaws.Running || h.platform != "") {
 		if err := h.boot(); err != nil && !errors.Is(err, errGone) {
 			h.fleet.cfg.Log.Error("boot failed after a reboot request", "host", h.ID, "error", err)
 		}
