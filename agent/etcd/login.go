@@ -39,8 +39,8 @@ const replaceEvery = 30 * time.Second
 
 // needsToken reports whether an error means that the call needs a new token.
 func (l *login) needsToken(err error) bool {
-	if errors.Is(err, rpctypes.ErrPermissionDenied) {
-		// Some calls return this error if they have no token. With a token, the error means that
+	if errors.Is(err, rpctypes.ErrPermissionDenied) || errors.Is(err, rpctypes.ErrUserNotFound) {
+		// Without a token, etcd takes the name in a certificate for the user. With a token, the error means that
 		// the user has no permission, so a login would not help.
 		l.mu.Lock()
 		defer l.mu.Unlock()
