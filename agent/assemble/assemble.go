@@ -117,7 +117,7 @@ func (n *node) addUnitDeps(all *agent.Deps, self model.Self, p parts) *etcdchang
 	}
 	unit.OtherChanges = loaded.Pending
 	all.Proxy = unit
-	all.States, all.PortTaken, all.JoinCheck = unit, unit.PortTaken, unit
+	all.States, all.PortTaken = unit, unit.PortTaken
 	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}
 	unit.Version = all.Version
 	next := member.Successor{Dirs: unit.Dirs(), Self: self, Etcd: all.Version, Log: n.log}
@@ -130,7 +130,8 @@ func (n *node) addUnitDeps(all *agent.Deps, self model.Self, p parts) *etcdchang
 	if n.ports != nil { // only the agent opens ports
 		changes.AgentPorts = n.ports.openPorts
 	}
-	all.Changes = &tlswatch.Watch{Changes: changes, Unit: unit, Sets: n.certs, View: n.view(self), AgentPort: n.cfg.Listen.AgentPort()}
+	watch := &tlswatch.Watch{Changes: changes, Etcd: p.client, Unit: unit, Sets: n.certs, View: n.view(self), AgentPort: n.cfg.Listen.AgentPort()}
+	all.Changes, all.JoinCheck = watch, watch
 	all.Rounds, all.Unit = p.client, etcdchange.CheckedUnit{Unit: unit, Changes: changes}
 	return changes
 }

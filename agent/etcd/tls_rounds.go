@@ -2,8 +2,10 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -56,4 +58,13 @@ func (c *Client) claimRound(ctx context.Context, e *endpoint, round string) ([]c
 		return nil, err
 	}
 	return []clientv3.Op{clientv3.OpPut(c.roundKey(), round)}, nil
+}
+
+// HasAuthentication reports whether a member says that authentication is on, or refuses the question.
+func (c *Client) HasAuthentication(ctx context.Context) bool {
+	on, _, err := read(ctx, c, func(ctx context.Context, e *endpoint) (bool, error) {
+		st, err := e.cl.AuthStatus(ctx)
+		return err == nil && st.Enabled, err
+	})
+	return on || errors.Is(err, rpctypes.ErrPermissionDenied) || errors.Is(err, rpctypes.ErrUserEmpty)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os/exec"
 	"slices"
 	"strings"
@@ -12,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/cmd/quorumd/internal/controlplane"
 	"github.com/quorumd/quorumd/cmd/quorumd/internal/etcdctl"
@@ -96,5 +99,26 @@ func (a *app) nodesEtcdctl(ctx context.Context, args []string) (*exec.Cmd, error
 	case pid != 0:
 		node.Endpoints = etcdctl.PreferLocal(ctx, node.Endpoints)
 	}
+	node.Endpoints = withTLSWherePossible(ctx, cfg.Etcd, node.Endpoints)
 	return node.Command(ctx, args, a.environ)
+}
+
+// withTLSWherePossible is for members that serve TLS, and still advertise plain URLs. The certificate can be the login.
+func withTLSWherePossible(ctx context.Context, e config.Etcd, urls []string) (secure []string) {
+	sets, err := member.NewCertSets(e, nil)
+	if e.TLS == "" || err != nil || sets.Client == nil {
+		return urls
+	}
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}
+	for _, u := range urls {
+		if _, address, _ := strings.Cut(u, "://"); model.IsHTTPS(u) || sets.Client.Try(ctx, dial, address) == nil {
+			secure = append(secure, model.WithScheme("https", u))
+		}
+	}
+	if secure == nil {
+		return urls
+	}
+	return secure
 }

@@ -60,6 +60,7 @@ var unitCases = []unitCase{
 	{"containerd", "", "ExecStart=ctr run --mount type=bind,src=/srv,dst=/a etcd:v3.6.16 etcd /usr/local/bin/etcd --data-dir /a --name n1", options{"dir": "?the mounts of ctr", "name": "n1"}},
 
 	{"a configuration file", "name: a\nname: b\ndata-dir: /srv\nwal-dir:\n", "Environment=ETCD_WAL_DIR=/wal\nExecStart=etcd --data-dir=/flag --config-file=DIR/file", options{"name": "b", "dir": "/srv", "wal-dir": ""}},
+	{"TLS in a configuration file", "client-transport-security: {cert-file: /a}\npeer-transport-security: {cert-file: /b}", "ExecStart=etcd --config-file=DIR/file", options{"cert-file": "/a", "peer-cert-file": "/b", "key-file": ""}},
 	{"a broken configuration file", "name: a\n\tb", "Environment=ETCD_CONFIG_FILE=DIR/file\nExecStart=etcd", options{"name": "?DIR/file: yaml: line 2"}},
 	{"a configuration file in a container", "data-dir: /data", "ExecStart=docker run -v DIR:/etc/etcd:ro -v /srv:/data etcd etcd --config-file /etc/etcd/file", options{"dir": "/srv"}},
 

@@ -11,7 +11,7 @@ import (
 // In etcd's configuration file, the TLS options of each port have a section. The value is the prefix of their flags.
 var tlsSections = map[string]string{"client-transport-security": "", "peer-transport-security": "peer-"}
 
-var tlsKeys = []string{"cert-file", "key-file", "trusted-ca-file", "client-cert-auth"}
+var tlsKeys = []string{"cert-file", "key-file", "trusted-ca-file", "client-cert-auth", "client-cert-file", "client-key-file"}
 
 // readTLSSection adds the options of such a section under the names of their flags.
 func (r *reader) readTLSSection(path, name string, section *yaml.Node, values map[string]Setting) {

@@ -45,8 +45,12 @@ func (u *Unit) writeAddresses() (changed bool, err error) {
 	} else if err != nil {
 		return false, err
 	}
+	var how model.StartEtcd
+	if u.Config.TLS != "" {
+		how.TLS = u.WrittenStage()
+	}
 	current := map[string]string{}
-	for _, v := range u.environment(model.StartEtcd{TLS: u.WrittenStage()}) {
+	for _, v := range u.environment(how) {
 		if slices.Contains(addressVariables, v.Name) {
 			current[withoutHosts(v.Line())] = v.Line()
 		}

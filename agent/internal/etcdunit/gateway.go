@@ -1,6 +1,7 @@
 package etcdunit
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/quorumd/quorumd/agent/certs"
@@ -57,4 +58,23 @@ func (u *Unit) usesIssuedFiles(etcd *launch.Etcd) bool {
 
 func gatewaySetting(cert, key string) map[string]string {
 	return map[string]string{launch.VariableOf(gateway.CertOption): cert, launch.VariableOf(gateway.KeyOption): key}
+}
+
+// ForwardsWithoutName reports whether the gateway is off, or has no user's name, once the member has its certificates.
+// The unit of a new member does not have etcd.environment yet.
+func (u *Unit) ForwardsWithoutName(next *launch.Etcd) bool {
+	configured := u.Config.Environment
+	if rec, _ := u.Store.Load(); rec.Adopted { // the agent does not run with a damaged record
+		configured = nil
+	}
+	if cmp.Or(next.Option("enable-grpc-gateway").Text, configured["ETCD_ENABLE_GRPC_GATEWAY"]) == "false" {
+		return true
+	}
+	own, server := gateway.FilesOf(next)
+	own = cmp.Or(own, certs.Files{Cert: configured[launch.VariableOf(gateway.CertOption)], Key: configured[launch.VariableOf(gateway.KeyOption)]})
+	if own.Cert == "" && u.gatewayFile != "" {
+		return u.hasGatewayFile()
+	}
+	cert, key := u.Config.ServerPair()
+	return gateway.Nameless(cmp.Or(own, server, certs.Files{Cert: cert, Key: key})) != nil
 }

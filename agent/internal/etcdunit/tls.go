@@ -93,6 +93,14 @@ func StageOfUnit(etcd *launch.Etcd) model.TLSStage {
 	return StageOf(map[string]string{listenClients: optionOf(etcd, listenClients), listenPeers: optionOf(etcd, listenPeers)})
 }
 
+// ServesBoth reports whether one address serves clients with and without TLS, as it does only during the rounds.
+func ServesBoth(etcd *launch.Etcd) bool {
+	secure := urlsOf(etcd, "listen-client-urls", "https://")
+	return slices.ContainsFunc(urlsOf(etcd, "listen-client-urls", "http://"), func(u string) bool {
+		return slices.Contains(secure, model.WithScheme("https", u))
+	})
+}
+
 // WrittenStage returns the stage in the agent's own drop-in, or 0. It needs no request to systemd.
 func (u *Unit) WrittenStage() model.TLSStage {
 	written, _ := u.MemberSettings() // withoutDropIns reports an error
@@ -152,7 +160,7 @@ func (u *Unit) MissingFor(stage model.TLSStage, etcd *launch.Etcd) (missing []st
 	sorted := func(list string) []string {
 		return slices.Sorted(strings.SplitSeq(strings.ReplaceAll(list, " ", ""), ","))
 	}
-	for _, want := range u.atStage(stage, urls) {
+	for _, want := range u.forOperator(stage, urls) {
 		option, has := config.EtcdOption(want.Name), optionOf(etcd, want.Name)
 		isOtherFile := has != "" && strings.HasSuffix(option, "-file")                       // a container can have other paths
 		isFlagOnly := option == "peer-cert-allowed-cn" && etcd.Option("config-file").IsSet() // not each version reads it from that file
@@ -160,7 +168,22 @@ func (u *Unit) MissingFor(stage model.TLSStage, etcd *launch.Etcd) (missing []st
 			missing = append(missing, etcd.Line(option, want.Value))
 		}
 	}
+	written, _ := u.MemberSettings()                      // the restart itself removes what the agent has added
+	for _, v := range u.forOperator(model.TLSOnly, nil) { // etcd would not start once these files are gone
+		isAgents := strings.Contains(string(written), v.Line()) || len(written) > 0 && v.Value == u.gatewayFile
+		if has := optionOf(etcd, v.Name); stage == model.TLSNone && has != "" && has != "false" && !isAgents {
+			missing = append(missing, "remove "+etcd.Line(config.EtcdOption(v.Name), has))
+		}
+	}
 	return missing
+}
+
+// forOperator is like atStage, and adds the gateway's certificate, which only the agent's own members get from settingsDropIn.
+func (u *Unit) forOperator(stage model.TLSStage, vars []units.EnvVar) []units.EnvVar {
+	if vars = u.atStage(stage, vars); stage == model.TLSNone || u.gatewayFile == "" {
+		return vars
+	}
+	return append(vars, SortedVariables(gatewaySetting(u.gatewayFile, u.gatewayFile))...)
 }
 
 // CertificateObstacles returns why etcd could not use the certificates that an operator's unit names.

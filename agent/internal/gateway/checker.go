@@ -89,7 +89,13 @@ func (c *Checker) check(ctx context.Context, now time.Time, p port) (model.Gatew
 		return model.Gateway{}, err
 	}
 	// If authentication is on, an agent whose certificate passes the gateway needs a password itself.
-	if !refused && !c.Client.LoggedIn() {
+	mayAuthenticate := refused || c.Client.LoggedIn()
+	if usesOtherProtocol := c.Own.Use() != certs.ByURL && !model.IsHTTPS(p.url); usesOtherProtocol && !mayAuthenticate {
+		if mayAuthenticate, err = c.authenticates(ctx, p.url); err != nil { // a plain knock shows nothing
+			return model.Gateway{}, err
+		}
+	}
+	if !mayAuthenticate {
 		c.tried = time.Time{}
 		return model.Gateway{State: model.GatewayUnaffected}, nil
 	}

@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 
 	"github.com/quorumd/quorumd/agent/certs"
-	"github.com/quorumd/quorumd/agent/foreign"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
@@ -19,21 +18,7 @@ const (
 // empty if they are not set, or unknown.
 func FilesOf(etcd *launch.Etcd) (own, server certs.Files) {
 	path := func(option string) string { return etcd.Path(option).Text }
-	if file := path("config-file"); file != "" {
-		section := readSection(file)
-		path = func(option string) string { text, _ := section[option].(string); return text }
-	}
 	return certs.Files{Cert: path(CertOption), Key: path(KeyOption)}, certs.Files{Cert: path("cert-file"), Key: path("key-file")}
-}
-
-// readSection returns nil after an error, because quorumd doctor reports a file that cannot be read.
-func readSection(path string) map[string]any {
-	var config map[string]any
-	if text, err := foreign.Read(path); err != nil || foreign.YAML(text, &config) != nil {
-		return nil
-	}
-	section, _ := config[Section].(map[string]any)
-	return section
 }
 
 // Nameless returns the certificate in the files if it is usable and has no common name, or else nil.

@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/certs"
+	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
@@ -21,6 +23,7 @@ import (
 type Watch struct {
 	agent.Changes
 	Unit      *etcdunit.Unit
+	Etcd      *etcd.Client
 	Sets      member.CertSets
 	View      func() model.View
 	AgentPort int
@@ -28,6 +31,8 @@ type Watch struct {
 	mu    sync.Mutex
 	ports ownPorts
 	links triedLinks
+	// isSettled is set once the unit of a node without etcd.tls was seen outside the rounds.
+	isSettled atomic.Bool
 }
 
 // Observe implements [agent.Changes].
@@ -36,7 +41,7 @@ func (w *Watch) Observe(ctx context.Context, own model.Health) (model.Change, er
 	switch {
 	case err != nil:
 	case w.Unit.Config.TLS == "":
-		c.TLS.Obstacle = w.missingKey()
+		c.TLS.Obstacle = w.missingKey(ctx)
 	default:
 		c.TLS, err = w.observe(ctx, c.Runs)
 	}
@@ -44,15 +49,28 @@ func (w *Watch) Observe(ctx context.Context, own model.Health) (model.Change, er
 }
 
 // missingKey describes a configuration that would change TLS without the rounds, or returns "".
-func (w *Watch) missingKey() string {
+func (w *Watch) missingKey(ctx context.Context) string {
 	u := w.Unit
 	switch {
-	case u.IsBetweenStages():
+	case w.servesBoth(ctx):
 		return "etcd has TLS beside plain text, but etcd.tls is not set: keep the certificates in quorumd.yaml, and set it to optional, required or off"
 	case u.Config.PeerCAFile != "" && u.WrittenStage() == model.TLSNone:
 		return "quorumd.yaml has certificates, but the member has joined without TLS: set etcd.tls to optional"
 	}
 	return ""
+}
+
+// servesBoth also covers an adopted member. An idle agent asks systemd only once.
+func (w *Watch) servesBoth(ctx context.Context) bool {
+	if w.isSettled.Load() {
+		return false
+	}
+	next, err := w.Unit.NextStart(ctx)
+	if err != nil {
+		return w.Unit.IsBetweenStages()
+	}
+	w.isSettled.Store(!etcdunit.ServesBoth(next))
+	return !w.isSettled.Load()
 }
 
 func (w *Watch) observe(ctx context.Context, runs bool) (model.TLSState, error) {
@@ -76,6 +94,9 @@ func (w *Watch) observe(ctx context.Context, runs bool) (model.TLSState, error) 
 		t.Settings = u.MissingFor(t.Runs.Toward(t.Goal), next)
 	}
 	t.Obstacle = w.obstacle(ctx, t, next)
+	if addsProtocol := t.HasRound() && (t.Runs == model.TLSNone || t.Runs == model.TLSOnly); addsProtocol && t.Obstacle == "" {
+		t.Obstacle = w.opensGateway(ctx, next)
+	}
 	return t, nil
 }
 
@@ -87,6 +108,8 @@ func (w *Watch) obstacle(ctx context.Context, t model.TLSState, next *launch.Etc
 		return "the URLs at which " + u.Config.Unit + " listens fit no round, because only one port has TLS, or a script sets them: correct them, or remove etcd.tls"
 	case !t.Manual && t.HasRound() && t.Next != u.WrittenStage():
 		return u.Config.Unit + " overrides the URLs at which etcd listens: remove them from the unit, and run systemctl daemon-reload"
+	case t.HasRound() && t.Goal == model.TLSNone && w.logsInByCertificate(ctx):
+		return "the agent logs in to etcd with its certificate: set etcd.username and etcd.password_file before you turn TLS off"
 	case !t.HasRound() || t.Goal < t.Runs:
 		return ""
 	case t.Manual:
