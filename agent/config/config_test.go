@@ -59,6 +59,7 @@ etcd:
   peer_ca_file: /tls/pca
   peer_cert_file: /tls/pcert
   peer_key_file: /tls/pkey
+  tls: required
   compaction: 1h
   quota: 8GiB
   corruption_checks: true
@@ -130,7 +131,7 @@ func fullConfig() Config {
 			Username: "quorumd", PasswordFile: "/etc/quorumd/password",
 			CAFile: "/tls/ca", CertFile: "/tls/cert", KeyFile: "/tls/key",
 			ServerCertFile: "/tls/scert", ServerKeyFile: "/tls/skey",
-			PeerCAFile: "/tls/pca", PeerCertFile: "/tls/pcert", PeerKeyFile: "/tls/pkey",
+			PeerCAFile: "/tls/pca", PeerCertFile: "/tls/pcert", PeerKeyFile: "/tls/pkey", TLS: TLSRequired,
 			Compaction: time.Hour, Quota: 8 << 30, CorruptionChecks: true, Environment: map[string]string{"ETCD_SNAPSHOT_COUNT": "10000"},
 		},
 		Lifecycle: Lifecycle{
@@ -204,6 +205,7 @@ func TestPolicy(t *testing.T) {
 	night := model.Window{Days: week, Start: 150 * time.Minute, Length: 90 * time.Minute}
 	want := model.DefaultConfig()
 	want.EtcdUnit, want.LaunchHook, want.TerminateHook = "etcd.service", "in", "out"
+	want.TLSGoal = model.TLSOnly
 	want.ReplacementWait, want.LockWait, want.ZeroWait, want.Margin, want.LaunchTimeout = 0, 90*time.Minute, 20*time.Minute, 45*time.Second, time.Hour
 	want.Reboot = model.RebootConfig{Strategy: model.StrategyOff, PauseBetween: 5 * time.Minute, SmallClusters: true, UserGrace: 10 * time.Minute, CheckUnits: true,
 		Windows: model.Windows{{Days: week[:5], Start: 23 * time.Hour, Length: 4 * time.Hour, Zone: time.FixedZone("Europe/Berlin", 0)}, night}}

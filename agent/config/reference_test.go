@@ -122,6 +122,7 @@ var meanings = map[string]string{
 	"etcd.peer_ca_file":     "The CA for connections between members, and between agents. Set all three peer files, or none.",
 	"etcd.peer_cert_file":   "The certificate for these connections.",
 	"etcd.peer_key_file":    "The key of `peer_cert_file`.",
+	"etcd.tls":              "[Turns TLS on or off](turn-on-tls.md) in a running cluster. Without this key, each port with files has only TLS.",
 
 	"etcd.compaction":        "How long etcd keeps old revisions. With 0, etcd never compacts. See [etcd's settings](operate.md#settings-of-etcd).",
 	"etcd.quota":             "The size of the database at which etcd refuses writes, such as `8GiB`. With 0, it is etcd's default of 2 GiB.",

@@ -32,7 +32,8 @@ func (m *machine) checkStagesFit() {
 
 func (w *world) judgeTLS() {
 	c := w.current()
-	if w.tls.goal == 0 || c == nil || w.lossReason() != "" || w.group.desired == 0 || !w.mayRestart() {
+	hasEnded := c == nil || w.lossReason() != "" || w.group.desired == 0
+	if w.tls.goal == 0 || hasEnded || !w.mayRestart() {
 		return
 	}
 	for _, m := range c.holders() {

@@ -112,7 +112,8 @@ func (m *machine) tlsState() (t model.TLSState) {
 		if o == nil || o == m || e.learner {
 			continue
 		}
-		if hasCertificate := o.agent != nil && o.tls.goal != 0; hasCertificate && m.reaches(o) && o.talksToPeers() && o.listensAsListed(e) {
+		hasCertificate := o.agent != nil && o.tls.goal != 0
+		if hasCertificate && m.reaches(o) && o.talksToPeers() && o.listensAsListed(e) {
 			t.Reaches = append(t.Reaches, e.url)
 		}
 	}

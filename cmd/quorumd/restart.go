@@ -75,8 +75,8 @@ func (a *app) restartMembers(ctx context.Context, agent *control.Client, all boo
 		err = a.followRestarts(ctx, agent, request)
 	}
 	further := false
-	if err == nil && all {
-		further, err = a.hasFurtherRound(ctx, agent, tlsStatesOf(status))
+	if err == nil {
+		further, err = a.hasFurtherRound(ctx, agent, tlsStatesOf(status), all)
 	}
 	if further {
 		return a.restartMembers(ctx, agent, all)
@@ -152,6 +152,8 @@ func (p *restartProgress) update(ctx context.Context, status peer.Status, lock p
 		switch holds := slices.ContainsFunc(lock.Holders, func(h peer.Holder) bool { return h.Instance == string(id) }); {
 		case states[id] == "":
 			return fmt.Errorf("the request for %s has ended without a result, because quorumd cancel has withdrawn it, another command has replaced it, it is an hour old, or etcd's database is full; if you still want the restart, run the command again", id)
+		case states[id] == model.RequestUnneeded && tlsStatesOf(status)[string(id)].HasRound():
+			result = "nothing to apply yet"
 		case states[id] == model.RequestUnneeded:
 			result = "nothing to apply"
 		case states[id] == model.RequestRestarted && !holds:

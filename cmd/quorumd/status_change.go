@@ -56,6 +56,9 @@ func (p pendingChanges) lines() (all []string) {
 // howToApply does not simply advise a change that the first member can have given up. The lock can be nil.
 func howToApply(lock *peer.Lock) string {
 	for _, r := range cmp.Or(lock, &peer.Lock{}).Restarts {
+		if r.State == model.RequestFailed && strings.HasPrefix(r.Error, string(model.ChangeUnsafe)) {
+			return "the last restart was refused on " + clean(r.Instance) + "; when you have corrected the cause, run: " + model.RestartCommand
+		}
 		if r.State == model.RequestFailed {
 			return "the last restart has failed on " + clean(r.Instance) + ", so undo that change on all nodes; to apply a corrected one, run: " + model.RestartCommand
 		}
@@ -74,7 +77,7 @@ func (u *ui) printPending(r report) {
 	}
 	for i, line := range pending.lines() {
 		next := ""
-		if i == len(pending)-1 && (r.Cluster.Do == "" || r.Cluster.OnlyWarns()) { // otherwise that advice comes first
+		if i == len(pending)-1 && (r.Cluster.Do == "" || r.Cluster.OnlyWarns()) && tlsStatesOf(r.Self).toEdit() == nil { // otherwise that advice comes first
 			next = "; " + howToApply(r.Self.Lock)
 		}
 		fmt.Fprintf(u.out, "pending on %s%s\n", clean(line), next)

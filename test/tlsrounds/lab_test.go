@@ -138,7 +138,7 @@ func (l *lab) run(h *processhosts.Host, command string) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(l.t.Context(), stepWithin, result.NotWithin(stepWithin))
 	defer cancel()
 	cmd := exec.CommandContext(ctx, h.Quorumd, strings.Fields(command)...)
-	cmd.Env = append(h.AgentEnv(), "PATH="+os.Getenv("PATH"))
+	cmd.Env = append(h.AgentEnv(), "PATH="+filepath.Dir(l.Binaries().Etcdctl)+":"+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("quorumd %s on %s: %w:\n%s", command, h.ID, errors.Join(err, context.Cause(ctx)), out)
@@ -204,6 +204,6 @@ func (l *lab) settle(text string) {
 		return nil
 	})
 	for _, h := range l.Hosts() {
-		l.await(h, "status", fmt.Sprintf("etcd OK: %d of %[1]d", l.size), text)
+		l.await(h, "status", "etcd OK", fmt.Sprintf("%d of %[1]d voter", l.size), text)
 	}
 }

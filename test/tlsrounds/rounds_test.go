@@ -121,18 +121,21 @@ func TestMistakes(t *testing.T) {
 	w, all := l.write("http"), l.Hosts()
 	a, c := all[0], all[2]
 	l.distribute("required", all...)
-	l.fails(a, "restart --all", "first set it to optional")
+	l.fails(a, "restart --all", "first apply optional")
 
 	l.must(l.PowerOff(c.ID))
 	l.must(l.writeConfig(c, ""))
-	l.fails(a, "restart --all", "does not respond")
+	l.until("the refusal", func(context.Context) error {
+		out, _ := l.run(a, "restart --all") // the agent can still have the last report of c
+		return lacks(out, "does not respond")
+	})
 	program := c.Quorumd
 	old, _, err := checkout.Commit(t.Context(), "00f02bed")
 	c.Quorumd = old
 	l.must(errors.Join(err, l.PowerOn(c.ID)))
 	l.distribute("optional", all[:2]...)
 	l.settle("")
-	l.fails(a, "restart --all", "the agent of c has another value of etcd.tls")
+	l.fails(a, "restart --all", "the agent of c lacks etcd.tls")
 
 	c.Quorumd = program
 	l.must(errors.Join(l.certify(c, net.IPv4(192, 0, 2, 1)), l.writeConfig(c, "optional"), l.PowerOff(c.ID), l.PowerOn(c.ID)))
@@ -141,8 +144,9 @@ func TestMistakes(t *testing.T) {
 	l.must(l.certify(c, c.Addr.AsSlice()))
 	l.wantOpen("clients", "peers", "agents")
 
-	l.settle("If the clients are ready")
-	l.succeeds(a, "restart")
+	l.settle("To continue, run")
+	l.await(a, "status", "the last restart was refused")
+	l.succeeds(a, "restart", "The change of TLS is not complete")
 	l.upkeep()
 	l.distribute("", a)
 	l.await(a, "status", "etcd.tls is not set")
@@ -184,12 +188,20 @@ func TestAdopted(t *testing.T) {
 	for round, value := range []string{"optional", "optional", "required"} {
 		if value == "required" {
 			l.stop(w)
+			l.distribute("''", l.first())
+			l.await(l.first(), "status", "etcd.tls is not set")
 		}
 		if round != 1 {
 			l.distribute(value, l.Hosts()...)
 		}
+		l.settle("Give etcd's unit on")
+		l.fails(l.first(), "restart --all", "you must edit etcd's unit on a, b, c")
 		for _, h := range l.Hosts() {
-			for i, setting := range printedSetting.FindAllString(l.await(h, "status", "settings of the next round"), -1) {
+			printed := l.await(h, "status", "settings of the next round")
+			if round == 0 {
+				l.must(lacks(printed, "ETCD_CLIENT_CERT_FILE"))
+			}
+			for i, setting := range printedSetting.FindAllString(printed, -1) {
 				if i == 1 && h == l.first() {
 					l.fails(h, "restart", "only a part of the settings")
 				}

@@ -20,8 +20,9 @@ type node struct {
 }
 
 func nodes(p *know.Pass, maxAge time.Duration) (all []node) {
+	own := p.View.Change.Value
 	for _, m := range p.List.Members {
-		id, c := p.List.Instance(m), &p.View.Change.Value
+		id, c := p.List.Instance(m), &own
 		n := node{Member: m, name: say.Node(cmp.Or(id, model.InstanceID(m.ID.String()))), reports: p.View.Change.Known()}
 		if f := p.View.Peers[id]; m.ID != p.Own {
 			c, n.reports = f.Value.Change, know.IsFresh(p, model.SourcePeers, f, maxAge)
@@ -47,6 +48,9 @@ func Next(p *know.Pass, maxAge time.Duration) (model.TLSStage, model.Verdict) {
 	case own.Runs == 0 || !p.HasList:
 		return 0, wait(model.HealthUnknown, "checking whether {this node}'s etcd serves TLS")
 	}
+	if own.SkipsPhase() {
+		return own.Runs, refuse(skipped)
+	}
 	all := nodes(p, maxAge)
 	if why, found := disagreement(all, own); found {
 		return own.Runs, why
@@ -66,20 +70,24 @@ func disagreement(all []node, own model.TLSState) (model.Verdict, bool) {
 		switch {
 		case !n.reports:
 			return wait(model.HealthUnknown, "the agent of %s does not report whether its etcd serves TLS", n.name), true
+		case n.Goal == 0:
+			return refuse("the agent of %s lacks etcd.tls, or is of an earlier release", n.name), true
 		case n.Goal != own.Goal:
-			return refuse("the agent of %s has another value of etcd.tls than that of {this node}, or is of an earlier release: give each node this release and the same value, and restart its agent", n.name), true
+			return refuse("etcd.tls is %s on %s, but %s on {this node}", values[n.Goal], n.name, values[own.Goal]), true
 		case n.Obstacle != "":
 			return refuse("on %s, %s", n.name, n.Obstacle), true
 		case n.Runs == 0:
 			return wait(model.HealthUnknown, "it is unknown whether etcd on %s serves TLS", n.name), true
 		case n.SkipsPhase():
-			return refuse("%s has no TLS to the other members yet, so "+skipped, n.name), true
+			return refuse(skipped), true
 		}
 	}
 	return model.Verdict{}, false
 }
 
-const skipped = "etcd.tls cannot be required: first set it to optional on all nodes, and apply that"
+var values = map[model.TLSStage]string{model.TLSNone: "off", model.TLSPeers: "optional", model.TLSOnly: "required"}
+
+const skipped = "etcd.tls cannot be required yet: first apply optional on all nodes"
 
 // unproven returns what is missing for the end of the last round.
 func unproven(all []node, own model.TLSState) (model.Verdict, bool) {
@@ -135,7 +143,7 @@ func CheckUnit(p *know.Pass) (model.Verdict, bool) {
 	case stage != own.Next:
 		return refuse("etcd's unit has the TLS settings of a round that is not due: undo them, and use those that quorumd status prints"), true
 	case len(own.Settings) > 0:
-		return refuse("etcd's unit has only a part of the settings for %s: add %s", own.Round(), say.Commas(own.Settings)), true
+		return refuse("etcd's unit has only a part of the settings for %s; these edits are left: %s", own.Round(), say.Commas(own.Settings)), true
 	}
 	return model.Verdict{}, false
 }

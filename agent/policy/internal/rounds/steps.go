@@ -13,7 +13,8 @@ import (
 func Step(p *know.Pass) (model.Verdict, bool) {
 	own := p.View.Change.Value.TLS
 	me, listed := p.List.Find(p.Own)
-	if isVoter := p.HasList && listed && !me.Learner; own.PeerScheme == "" || !isVoter || !p.View.Change.Known() {
+	isVoter := p.HasList && listed && !me.Learner
+	if own.PeerScheme == "" || !isVoter || !p.View.Change.Known() {
 		return model.Verdict{}, false
 	}
 	ver := model.Verdict{Reason: model.ApplyingChange}

@@ -39,8 +39,8 @@ func Warning(p *know.Pass, w *warn.List) {
 		w.Add(problem.RoundBlocked, why.Text())
 	case Tasks(p) != nil:
 		w.Add(problem.RoundRuns, state, why.Text())
-	case why.Reason != "":
-		w.Add(problem.RoundBlocked, why.Text())
+	case why.Reason == model.HealthUnknown:
+		w.Add(problem.RoundUnknown, state, why.Text())
 	case hasManual:
 		w.Add(problem.RoundByHand, state, manual.name)
 	case !slices.ContainsFunc(all, func(n node) bool { return n.HasRound() }):
