@@ -154,6 +154,24 @@ func TestFallBackHasLimit(t *testing.T) {
 	}
 }
 
+// strikeAt ends the first agent that takes a step, or cuts the power of all machines.
+func (w *world) strikeAt(step string, after, power bool, struck *bool) {
+	w.decided = func(v model.View, work core.Work) {
+		act := work.Decision.Action
+		if after {
+			act = v.Last.Action
+		}
+		if *struck || stepName(act) != step {
+			return
+		}
+		if *struck = true; power {
+			w.after(0, func() { w.cutPower(w.notTerminated()...) })
+		} else {
+			w.after(0, func() { w.machine(v.Self.Instance).restartAgent(20 * time.Second) })
+		}
+	}
+}
+
 // TestRestartSurvivesCrashes ends an agent, or cuts the power of all machines, before and after each step.
 func TestRestartSurvivesCrashes(t *testing.T) {
 	t.Parallel()
@@ -163,20 +181,7 @@ func TestRestartSurvivesCrashes(t *testing.T) {
 				after, power := variant&1 != 0, variant&2 != 0
 				name, struck := fmt.Sprintf("%s, flaw %d, after it: %t, power cut: %t", step, f, after, power), false
 				w := changeScene(func(w *world, all []*machine) {
-					w.decided = func(v model.View, work core.Work) {
-						act := work.Decision.Action
-						if after {
-							act = v.Last.Action
-						}
-						if struck || stepName(act) != step {
-							return
-						}
-						if struck = true; power {
-							w.after(0, func() { w.cutPower(all...) })
-						} else {
-							w.after(0, func() { w.machine(v.Self.Instance).restartAgent(20 * time.Second) })
-						}
-					}
+					w.strikeAt(step, after, power, &struck)
 					w.restartAll(setting(f), all)
 				}).run(Options{Seed: variant})
 				want := setting(works)

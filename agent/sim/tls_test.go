@@ -3,6 +3,7 @@ package sim
 import (
 	"flag"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,6 +19,26 @@ func TestTLS(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	runSeeds(t, Options{TLS: true})
+}
+
+// TestRecoveryDuringRounds loses two members after each restart of the first change.
+func TestRecoveryDuringRounds(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	for restarts := range 7 {
+		w := scene{3, withReboots, func(w *world, all []*machine) {
+			w.distributeTLS(model.TLSPeers, all...)
+			w.wait(time.Minute)
+			w.current().requestRestarts()
+			w.until(time.Hour, func() bool { return w.tls.restarts >= restarts })
+			lose(all[:2]...)
+			w.wait(time.Hour)
+			w.applyTLS(model.TLSPeers)
+		}}.run(Options{Seed: uint64(restarts), TLS: true, Recover: true})
+		if wantStage(t, w, model.TLSPeers); len(w.clusters) != 2 {
+			t.Errorf("after %d restarts: got %d clusters, want a recovery", restarts, len(w.clusters))
+		}
+	}
 }
 
 func TestStaticTLS(t *testing.T) {
@@ -53,6 +74,7 @@ var (
 func wantStage(t *testing.T, w *world, stage model.TLSStage) {
 	t.Helper()
 	if report(t, w.result()); !w.servesWith(3) || len(w.holders()) > 0 {
+		t.Log(strings.Join(w.result().Transcript, "\n"))
 		t.Fatalf("got the problems %q and the holders %v, want none", w.problems(), w.holders())
 	}
 	for _, m := range w.notTerminated() {
@@ -114,21 +136,8 @@ func TestRoundsSurviveCrashes(t *testing.T) {
 		for variant := range long.Repeats(t, 4) {
 			after, power, struck := variant&1 != 0, variant&2 != 0, false
 			t.Run(fmt.Sprint(step, " ", variant), func(t *testing.T) {
-				w := scene{3, withReboots, func(w *world, all []*machine) {
-					w.decided = func(v model.View, work core.Work) {
-						act := work.Decision.Action
-						if after {
-							act = v.Last.Action
-						}
-						if struck || stepName(act) != step {
-							return
-						}
-						if struck = true; power {
-							w.after(0, func() { w.cutPower(all...) })
-						} else {
-							w.after(0, func() { w.machine(v.Self.Instance).restartAgent(20 * time.Second) })
-						}
-					}
+				w := scene{3, withReboots, func(w *world, _ []*machine) {
+					w.strikeAt(step, after, power, &struck)
 					w.applyTLS(model.TLSPeers)
 				}}.run(Options{Seed: variant, TLS: true})
 				if wantStage(t, w, model.TLSPeers); !struck {

@@ -20,11 +20,20 @@ func Adapt(goal model.TLSStage, v *model.View) {
 	}
 }
 
+// peerURL relies only on the record during a recovery, because the ids of the new cluster follow from the URL.
 func peerURL(goal model.TLSStage, v *model.View) string {
 	plain := model.WithScheme("http", v.Self.PeerURL)
+	isHere := func(u string) bool { return model.WithScheme("http", u) == plain }
+	if !v.Members.Known() || v.Record.Recovery.UnderWay() {
+		for _, saved := range v.Record.Voters {
+			if saved.Member == v.Record.Member && isHere(saved.PeerURL) {
+				return saved.PeerURL
+			}
+		}
+		return v.Self.PeerURL
+	}
 	for _, m := range v.Members.Value.Members {
-		i := slices.IndexFunc(m.PeerURLs, func(u string) bool { return model.WithScheme("http", u) == plain })
-		if i >= 0 && (v.Members.Known() || m.ID == v.Record.Member) {
+		if i := slices.IndexFunc(m.PeerURLs, isHere); i >= 0 {
 			return m.PeerURLs[i]
 		}
 	}

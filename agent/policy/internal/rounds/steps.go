@@ -13,7 +13,7 @@ import (
 func Step(p *know.Pass) (model.Verdict, bool) {
 	own := p.View.Change.Value.TLS
 	me, listed := p.List.Find(p.Own)
-	isVoter := p.HasList && listed && !me.Learner
+	isVoter := p.HasList && listed && !me.Learner && !p.Record().Recovery.UnderWay()
 	if own.PeerScheme == "" || !isVoter || !p.View.Change.Known() {
 		return model.Verdict{}, false
 	}
@@ -58,7 +58,7 @@ func isTimeToRequest(p *know.Pass) bool {
 
 // Tasks keeps this node's report recent while another member's round waits for it.
 func Tasks(p *know.Pass) []model.Task {
-	isOpen := func(r model.RestartRequest) bool { return r.State == model.RequestOpen }
+	isOpen := func(r model.RestartRequest) bool { return r.State == model.RequestOpen && p.List.HasInstance(r.Instance) }
 	hasFailed := func(r model.RestartRequest) bool { return r.State == model.RequestFailed }
 	all := p.View.Lock.Value.Restarts
 	if p.Config.TLSGoal != 0 && slices.ContainsFunc(all, isOpen) && !slices.ContainsFunc(all, hasFailed) {
