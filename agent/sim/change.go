@@ -267,7 +267,9 @@ func (c *cluster) requestRestarts() {
 		c.expireRestarts()
 	}
 	c.rev++
-	c.lock.restarts = nil
+	c.lock.restarts = slices.DeleteFunc(slices.Clone(old), func(r model.RestartRequest) bool { // those of former voters stay
+		return slices.ContainsFunc(c.members, func(m *member) bool { return !m.learner && m.instance == r.Instance })
+	})
 	for _, m := range c.members {
 		if m.learner {
 			continue

@@ -37,6 +37,9 @@ func (w *world) judgeTLS() {
 		return
 	}
 	for _, m := range c.holders() {
+		if m.disk.record.Terminating != nil { // a last voter that waits for its replacement restarts for no change
+			continue
+		}
 		if e := c.find(m.disk.data.member); m.change.running.tls != w.tls.goal || !m.listensAsListed(e) {
 			w.check.fail(w.now, RoundsEnd, "%s has the TLS stage %d and the URL %s, want the stage %d", m.id, m.change.running.tls, e.url, w.tls.goal)
 		}
