@@ -324,7 +324,7 @@ func tooLarge(w *world) error {
 		time.Sleep(2 * time.Second)
 	})
 	defer stop()
-	w.awaitLines(`keeps refusing writes that are too large.*\n.*: quorumd top$`)
+	w.awaitLines(`keeps refusing requests that lack a login, are too large.*\n.*: quorumd top$`)
 	stop()
 	return w.awaitNothingToDo()
 }
