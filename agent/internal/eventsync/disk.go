@@ -38,7 +38,7 @@ type disk struct {
 	dir  string
 	file events.File
 	node savedNode
-	// foreign is set until this node has written the file of events.
+	// foreign is set until this node has replaced the file of events that it has found.
 	foreign bool
 }
 
@@ -63,7 +63,7 @@ func openDisk(dir string, self model.Self) *disk {
 	}
 	if d.node.Name != self.ClusterName || d.node.Node != self.Instance {
 		d.node = savedNode{Version: nodeVersion, Name: self.ClusterName, Node: self.Instance}
-		d.foreign = true
+		d.foreign = !errors.Is(err, fs.ErrNotExist)
 	}
 	return d
 }
