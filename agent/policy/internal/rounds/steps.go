@@ -58,7 +58,9 @@ func isTimeToRequest(p *know.Pass) bool {
 
 // Tasks keeps this node's report recent while another member's round waits for it.
 func Tasks(p *know.Pass) []model.Task {
-	isOpen := func(r model.RestartRequest) bool { return r.State == model.RequestOpen && p.List.HasInstance(r.Instance) }
+	isOpen := func(r model.RestartRequest) bool {
+		return r.State == model.RequestOpen && p.List.HasInstance(r.Instance)
+	}
 	hasFailed := func(r model.RestartRequest) bool { return r.State == model.RequestFailed }
 	all := p.View.Lock.Value.Restarts
 	if p.Config.TLSGoal != 0 && slices.ContainsFunc(all, isOpen) && !slices.ContainsFunc(all, hasFailed) {
