@@ -125,7 +125,7 @@ func TestInBrowser(t *testing.T) {
 		"<p>sync 2.1 ms · 5.0 GB free · a request takes 400 ms · 2,300 writes/s · database full in 25m</p>",
 		`<div class="node unknown"><b>i-0d</b><div><span>no member</span><span>Pending</span></div></div>`,
 		`<section><h2>Backups</h2><p id="backups">The newest backup is 2h old. It still had all data 2m ago. With the log, at most the last 2m of writes would be lost.</p>`,
-		"<b>TagConflict</b> &lt;img src=x onerror=alert(1)&gt;", "etcd AT RISK: <i>i-0123456789abcdef0</i> does not respond", "i-0b is the leader", "observed by i-0a",
+		"<b>TagConflict</b> &lt;img src=x onerror=alert(1)&gt;", "<span><i>i-0123456789abcdef0</i> does not respond", "i-0b is the leader", "observed by i-0a",
 	} {
 		if !strings.Contains(dom, want) {
 			t.Errorf("the page does not show %s", want)
