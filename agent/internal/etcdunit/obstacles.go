@@ -78,7 +78,7 @@ func (u *Unit) obstaclesOf(ctx context.Context, unit launch.Unit) []string {
 // urlObstacles returns why the other members could not use the peer URLs of a new member.
 func (u *Unit) urlObstacles(ctx context.Context, own *launch.Etcd) (found []string) {
 	if !u.Self.OwnSettings {
-		if rec, err := u.Store.Load(); err == nil && own.Wrapped && u.peerURLChanged(rec) {
+		if rec, err := u.Store.Load(); err == nil && rec.Adopted && own.Wrapped && u.peerURLChanged(rec) {
 			return []string{fmt.Sprintf("the node's member has the peer URL %s, but %s starts a script, in which the agent cannot read that URL: set ETCD_NAME and "+
 				"ETCD_INITIAL_ADVERTISE_PEER_URLS in the unit instead of in the script", rec.PeerURL(u.Self), u.Config.Unit)}
 		}
