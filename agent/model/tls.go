@@ -109,7 +109,7 @@ func (UpdatePeerURL) ChangedSources() Sources { return SetOf(SourceMembers, Sour
 func (UpdatePeerURL) VoteCost() VoteCost      { return LeavesVotes }
 
 // RequestRound does what quorumd restart --all does, but only once for a round, and never after a failure. So
-// quorumd cancel stops it for good.
+// the agents do not repeat a round that an operator has canceled.
 type RequestRound struct {
 	// Round names the goal and the members.
 	Round string

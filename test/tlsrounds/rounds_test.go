@@ -216,7 +216,7 @@ func TestAdopted(t *testing.T) {
 	l.wantOpen()
 }
 
-// adopt makes the agents' drop-ins the operator's, and installs the agents anew. It returns these files.
+// adopt turns each agent's drop-in into an operator's file, and resets the agents. It returns these files.
 func (l *lab) adopt() map[*processhosts.Host]string {
 	unit := map[*processhosts.Host]string{}
 	for _, h := range l.Hosts() {

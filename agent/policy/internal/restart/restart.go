@@ -133,7 +133,7 @@ func notDue(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	return model.Verdict{}, false
 }
 
-// lacksRound returns the verdict for a request without a pending change. It returns false if etcd restarts all the same.
+// lacksRound returns the verdict for a request without a pending change. It returns false if etcd restarts anyway.
 func lacksRound(p *know.Pass, r model.RestartRequest, maxAge time.Duration) (model.Verdict, bool) {
 	t := p.View.Change.Value.TLS
 	switch stage, why := rounds.Next(p, maxAge); {
