@@ -130,7 +130,7 @@ func (n *node) addUnitDeps(all *agent.Deps, self model.Self, p parts) *etcdchang
 	if n.ports != nil { // only the agent opens ports
 		changes.AgentPorts = n.ports.openPorts
 	}
-	watch := &tlswatch.Watch{Changes: changes, Etcd: p.client, Unit: unit, Sets: n.certs, View: n.view(self), AgentPort: n.cfg.Listen.AgentPort()}
+	watch := &tlswatch.Watch{Changes: changes, HasAuthentication: p.client.HasAuthentication, Unit: unit, Sets: n.certs, View: n.view(self), AgentPort: n.cfg.Listen.AgentPort()}
 	all.Changes, all.JoinCheck = watch, watch
 	all.Rounds, all.Unit = p.client, etcdchange.CheckedUnit{Unit: unit, Changes: changes}
 	return changes

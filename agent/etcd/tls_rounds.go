@@ -61,10 +61,13 @@ func (c *Client) claimRound(ctx context.Context, e *endpoint, round string) ([]c
 }
 
 // HasAuthentication reports whether a member says that authentication is on, or refuses the question.
-func (c *Client) HasAuthentication(ctx context.Context) bool {
+func (c *Client) HasAuthentication(ctx context.Context) (bool, error) {
 	on, _, err := read(ctx, c, func(ctx context.Context, e *endpoint) (bool, error) {
 		st, err := e.cl.AuthStatus(ctx)
 		return err == nil && st.Enabled, err
 	})
-	return on || errors.Is(err, rpctypes.ErrPermissionDenied) || errors.Is(err, rpctypes.ErrUserEmpty)
+	if errors.Is(err, rpctypes.ErrPermissionDenied) || errors.Is(err, rpctypes.ErrUserEmpty) {
+		return true, nil
+	}
+	return on, err
 }

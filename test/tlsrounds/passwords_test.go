@@ -54,6 +54,8 @@ func TestPasswords(t *testing.T) {
 	l.requirePassword()
 	l.distribute("optional", h)
 	l.fails(h, "restart --all", "would bypass the passwords")
+	out, _ := l.run(h, "doctor") // it also has other findings
+	l.must(lacks(strings.Join(strings.Fields(out), " "), "could not join again: etcd's HTTP gateway"))
 
 	ca, err := testca.Parse([]byte(l.ca))
 	l.must(err)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/certs"
-	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
@@ -23,16 +22,18 @@ import (
 type Watch struct {
 	agent.Changes
 	Unit      *etcdunit.Unit
-	Etcd      *etcd.Client
 	Sets      member.CertSets
 	View      func() model.View
 	AgentPort int
+	// HasAuthentication asks etcd.
+	HasAuthentication func(context.Context) (bool, error)
 
 	mu    sync.Mutex
 	ports ownPorts
 	links triedLinks
 	// isSettled is set once the unit of a node without etcd.tls was seen outside the rounds.
-	isSettled atomic.Bool
+	isSettled      atomic.Bool
+	authentication atomic.Pointer[authentication]
 }
 
 // Observe implements [agent.Changes].
@@ -93,9 +94,8 @@ func (w *Watch) observe(ctx context.Context, runs bool) (model.TLSState, error) 
 	if t.Manual && t.HasRound() {
 		t.Settings = u.MissingFor(t.Runs.Toward(t.Goal), next)
 	}
-	t.Obstacle = w.obstacle(ctx, t, next)
-	if addsProtocol := t.HasRound() && (t.Runs == model.TLSNone || t.Runs == model.TLSOnly); addsProtocol && t.Obstacle == "" {
-		t.Obstacle = w.opensGateway(ctx, next)
+	if t.Obstacle = w.obstacle(ctx, t, next); t.Obstacle == "" {
+		t.Obstacle = w.loginObstacle(ctx, t, next)
 	}
 	return t, nil
 }
@@ -108,8 +108,6 @@ func (w *Watch) obstacle(ctx context.Context, t model.TLSState, next *launch.Etc
 		return "the URLs at which " + u.Config.Unit + " listens fit no round, because only one port has TLS, or a script sets them: correct them, or remove etcd.tls"
 	case !t.Manual && t.HasRound() && t.Next != u.WrittenStage():
 		return u.Config.Unit + " overrides the URLs at which etcd listens: remove them from the unit, and run systemctl daemon-reload"
-	case t.HasRound() && t.Goal == model.TLSNone && w.logsInByCertificate(ctx):
-		return "the agent logs in to etcd with its certificate: set etcd.username and etcd.password_file before you turn TLS off"
 	case !t.HasRound() || t.Goal < t.Runs:
 		return ""
 	case t.Manual:
