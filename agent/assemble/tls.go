@@ -2,6 +2,8 @@ package assemble
 
 import (
 	"context"
+	"crypto/tls"
+	"errors"
 	"net"
 	"time"
 
@@ -40,25 +42,24 @@ func (n *node) hasNoCAYet(ctx context.Context, aws *lifecycle.Client, g model.Gr
 	}
 	all, err := aws.Instances(ctx, ids)
 	for _, i := range all {
-		if !n.lacksCertificate(ctx, i.Address) {
+		if i.Address == "" || !lacksCertificate(ctx, n.cfg.Etcd.PeerCAFile, n.cfg.AgentURL(i.Address)) {
 			return false
 		}
 	}
 	return err == nil && len(all) == len(ids)
 }
 
-func (n *node) lacksCertificate(ctx context.Context, host string) bool {
+// lacksCertificate needs an answer in plain text, or an alert instead of a certificate. A closed connection proves nothing.
+func lacksCertificate(ctx context.Context, caFile, agentURL string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	anonymous, err := certs.New(certs.Files{CA: n.cfg.Etcd.PeerCAFile}, nil)
-	if err != nil || host == "" {
+	anonymous, err := certs.New(certs.Files{CA: caFile}, nil)
+	if err != nil {
 		return false
 	}
-	connected := false
 	_, err = anonymous.Handshake(ctx, func(ctx context.Context, address string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-		connected = err == nil
-		return conn, err
-	}, model.WithScheme("https", n.cfg.AgentURL(host)))
-	return connected && err != nil && ctx.Err() == nil
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}, model.WithScheme("https", agentURL))
+	alert, isOp := errors.AsType[*net.OpError](err)
+	return isOp && alert.Op == "remote error" || errors.As(err, new(tls.RecordHeaderError))
 }
