@@ -60,7 +60,8 @@ func (a *app) warnBeforeRound(s peer.Status) {
 	if all.some(model.TLSState.HasRound) && len(s.Members.List) < 3 {
 		a.ui.say("warning: with fewer than three members, etcd pauses during each restart.")
 	}
-	if all.some(func(t model.TLSState) bool { return t.Goal == model.TLSOnly && t.Runs == model.TLSPeers }) {
+	// Only this node's goal is certain, because another agent's report can be from before its restart.
+	if all[s.Instance].Goal == model.TLSOnly && all.some(func(t model.TLSState) bool { return t.Runs == model.TLSPeers }) {
 		a.ui.say("warning: this round locks out each client without TLS. The agents cannot see which addresses still connect that way, because etcd does not report it.")
 		a.ui.say("To stop, run '%s'. To find such clients, read 'quorumd docs turn-on-tls'.", model.CancelCommand)
 	}
