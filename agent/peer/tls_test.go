@@ -19,7 +19,10 @@ func agentOf(t *testing.T, set *certs.Set) (url string, accepted *atomic.Int64) 
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	accepted = new(atomic.Int64)
-	srv := NewServer(current, set)
+	if set != nil {
+		ln = set.Listener(ln)
+	}
+	srv := NewServer(current, nil)
 	srv.ConnState = func(_ net.Conn, s http.ConnState) {
 		if s == http.StateNew {
 			accepted.Add(1)

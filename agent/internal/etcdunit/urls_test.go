@@ -250,6 +250,12 @@ func TestURLsNotKnown(t *testing.T) {
 			t.Errorf("got the obstacles %q, want only %q", found, want)
 		}
 	}
+	if err := u.Store.Save(model.Record{Instance: "a", Member: 1, Cluster: 9, Voters: []model.Voter{{Member: 1, Instance: "a", PeerURL: "http://10.0.0.6:2380"}}}); err != nil {
+		t.Fatal(err)
+	}
+	if found := u.obstaclesOf(t.Context(), script); found != nil {
+		t.Errorf("the agent's own member has a new address: got the obstacles %q, want none", found)
+	}
 }
 
 func TestRoutes(t *testing.T) {
