@@ -85,3 +85,22 @@ func TestLateMountOfExchangedVolume(t *testing.T) {
 	}}.run(Options{Seed: 1})
 	report(t, w.result())
 }
+
+// TestVoterWithVolumeOfLostVoter terminates one of two instances whose volumes were exchanged. The other one can
+// never vote again. Its own volume may have the last writes, so only an operator can allow the recovery.
+func TestVoterWithVolumeOfLostVoter(t *testing.T) {
+	t.Parallel()
+	w := scene{3, nil, func(w *world, all []*machine) {
+		w.exchange(all[1], all[2])
+		w.wait(5 * time.Minute)
+		all[2].terminate()
+		if w.wait(30 * time.Minute); w.hasLeader() {
+			t.Error("the cluster was recovered without an operator")
+		}
+		w.allowRecoveries()
+	}}.run(Options{Seed: 1, Recover: true})
+	if !w.hasLeader() {
+		t.Error("no cluster serves, although an operator has allowed the recovery")
+	}
+	report(t, w.result())
+}

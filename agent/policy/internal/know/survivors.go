@@ -59,8 +59,7 @@ func (p *Pass) Survivors() []Survivor {
 				s.Recovery = r
 			}
 			// An instance that has agreed to the recovery stops its etcd, and a returned volume never starts.
-			hasOnlyVolume := f.Value.OffersData() && !p.KnowsVoterOn(id)
-			s.HasVoter = p.mayVote(f.Value) && !s.Recovery.UnderWay() && !hasOnlyVolume
+			s.HasVoter = p.mayVote(f.Value) && !s.Recovery.UnderWay() && !f.Value.OffersData()
 		}
 		all = append(all, s)
 	}

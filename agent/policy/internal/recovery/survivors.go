@@ -26,12 +26,13 @@ func watchSurvivors(p *know.Pass, every time.Duration) []model.Task {
 }
 
 // emptyVoters returns the instances of voters that still exist, but whose agents report that they
-// have no data. Their volumes were possibly detached, and still have the newest writes.
+// have no data of their own. Their volumes were possibly detached, and still have the newest writes.
 func emptyVoters(p *know.Pass) []model.InstanceID {
 	var ids []model.InstanceID
 	others := p.Survivors()
 	for _, v := range p.LastVoters() {
-		if v.Member != p.Own && !p.IsLost(v.Machine()) && !slices.ContainsFunc(others, func(s know.Survivor) bool { return s.ID == v.Instance }) {
+		hasOwnData := func(s know.Survivor) bool { return s.ID == v.Instance && !p.View.Peers[s.ID].Value.OffersData() }
+		if v.Member != p.Own && !p.IsLost(v.Machine()) && !slices.ContainsFunc(others, hasOwnData) {
 			ids = append(ids, v.Instance)
 		}
 	}
