@@ -52,5 +52,8 @@ func TestRefusedBuildEnds(t *testing.T) {
 		if _, builds := d.Action.(model.BuildSuccessor); builds != repeats || !strings.Contains(d.Summary.Cause, cause) {
 			t.Errorf("after three times %q: got the action %v and the summary %+v, want another attempt: %t, and the cause", cause, d.Action, d.Summary, repeats)
 		}
+		if reason := d.Verdicts[model.ConcernElection].Reason; !repeats && reason != model.DataLost {
+			t.Errorf("the agent has given up, but reports %s: %+v", reason, d.Summary)
+		}
 	}
 }

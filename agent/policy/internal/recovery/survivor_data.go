@@ -74,7 +74,7 @@ func buildData(p *know.Pass, rec model.Record, next *model.Proposal) model.Verdi
 	// Each attempt copies the database, and only an operator can end this refusal.
 	refused := failures >= know.FailureLimit && p.View.Outcomes[build.Key()].Result == model.DataAlarm{}
 	if refused && !build.Confirmed {
-		ver.Action = nil
+		ver.Reason, ver.Action = model.DataLost, nil
 	}
 	return ver
 }
