@@ -208,7 +208,7 @@ func (w *world) recoverable() *machine {
 		case e == nil && m.disk.data.empty() && m.disk.record.Member == 0:
 		case e == nil || m.mayNotTag() || m.listsUnknown():
 			return nil
-		case m.underAlarm() && c.copies[e.id] != Copy{}: // the alarm is right
+		case m.underAlarm() && !c.couldRefuteAlarm(e.id):
 		case !e.learner && !m.knownWrong():
 			survivor = m
 		}

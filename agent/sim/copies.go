@@ -49,6 +49,14 @@ func (m *machine) underAlarm() bool {
 	return alarm.names(0) || alarm.names(m.disk.data.member)
 }
 
+// couldRefuteAlarm reports whether a member has the right data, and so does a majority of the voters. Without
+// such a majority, no agent can tell a false alarm from a true one.
+func (c *cluster) couldRefuteAlarm(id model.MemberID) bool {
+	voters := slices.DeleteFunc(slices.Clone(c.members), func(e *member) bool { return e.learner })
+	right := slices.DeleteFunc(slices.Clone(voters), func(e *member) bool { return c.copies[e.id] != Copy{} })
+	return c.copies[id] == Copy{} && len(right) >= model.Quorum(len(voters))
+}
+
 // setCopy changes the data of a member.
 func (c *cluster) setCopy(id model.MemberID, is Copy) {
 	l := c.w.lineageOf(id)

@@ -256,3 +256,25 @@ func (w *world) checkRightData(t *testing.T, first []model.MemberID, replaced in
 		t.FailNow()
 	}
 }
+
+// TestSurvivorUnderDisputedAlarm leaves the right one of two copies, which an alarm blames. No majority has ever
+// confirmed it, so its agent must stop, and must not advise the operator to wait.
+func TestSurvivorUnderDisputedAlarm(t *testing.T) {
+	t.Parallel()
+	var survivor *machine
+	w := scene{2, nil, func(w *world, all []*machine) {
+		survivor = all[1]
+		all[0].damage(0)
+		w.current().raiseCorruptAlarm(survivor.disk.data.member)
+		w.wait(5 * time.Minute)
+		lose(all[0])
+		w.allowRecoveries()
+	}}.run(Options{Seed: 1, Recover: true})
+	if s := survivor.readStatus(); w.hasLeader() || survivor.agent.Reason(model.ConcernElection) != model.DataLost {
+		t.Errorf("%s says %q, and advises %+v", survivor.id, s.Text(), s.NextStep)
+	}
+	if m := w.recoverable(); m != nil {
+		t.Errorf("the world expects a recovery from %s", m.id)
+	}
+	report(t, w.result())
+}
