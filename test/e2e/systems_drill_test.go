@@ -47,6 +47,8 @@ func TestSystemsDrill(t *testing.T) {
 		f.AllowNewCluster()
 		d.run(ctx, nil, lost...)
 		d.expect(ctx, survivor)
+		d.run(ctx, survivor)
+		d.expect(ctx, survivor)
 	})
 	f.step("lose all nodes, and restore", 3*forOneChange, func(ctx context.Context) {
 		f.Writer.Stop()
