@@ -114,6 +114,7 @@ const ownersState = "pgrep -x etcd; find /etc/kubernetes /etc/systemd/system -ty
 
 // setUpAgent replaces pairs of texts in the page's commands.
 func (c controlPlane) setUpAgent(m *plainMachine, replace ...string) string {
+	m.await("pgrep -x etcd") // kubeadm does not wait for the first member
 	before := m.run(ownersState)
 	out := c.types(m, "quorumd setup-kubeadm", replace...)
 	if after := m.run(ownersState); after != before {
