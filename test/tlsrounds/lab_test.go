@@ -135,10 +135,14 @@ func (l *lab) distribute(value string, to ...*processhosts.Host) {
 
 // run runs a command of quorumd on a host.
 func (l *lab) run(h *processhosts.Host, command string) (string, error) {
+	machine := h.Machine()
+	if machine == nil {
+		return "", fmt.Errorf("%s is off", h.ID)
+	}
 	ctx, cancel := context.WithTimeoutCause(l.t.Context(), stepWithin, result.NotWithin(stepWithin))
 	defer cancel()
 	cmd := exec.CommandContext(ctx, h.Quorumd, strings.Fields(command)...)
-	cmd.Env = append(h.AgentEnv(), "PATH="+filepath.Dir(l.Binaries().Etcdctl)+":"+os.Getenv("PATH"))
+	cmd.Env = append(h.AgentEnv(), "DBUS_SYSTEM_BUS_ADDRESS="+machine.Address(), "PATH="+filepath.Dir(l.Binaries().Etcdctl)+":"+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("quorumd %s on %s: %w:\n%s", command, h.ID, errors.Join(err, context.Cause(ctx)), out)
