@@ -18,6 +18,8 @@ type DataHistory struct {
 type Repair struct {
 	Member MemberID
 	At     time.Time
+	// Earlier is the time of the repair before this one, or zero. It counts until Member is really replaced.
+	Earlier time.Time
 }
 
 // Origin is what a node knows about where the data of its member comes from.

@@ -171,6 +171,16 @@ func TestSecondRepair(t *testing.T) {
 	}
 }
 
+// TestInterruptedSecondRepair loses an operator's request after the node has saved that repair. The limit must still hold.
+func TestInterruptedSecondRepair(t *testing.T) {
+	a, first := follower(), t0.Add(-24*time.Hour)
+	a.view.Record.Data.Repair = model.Repair{Member: a.view.Record.Member, At: t0.Add(-time.Hour), Earlier: first}
+	d := a.confirm("BAA")
+	if _, locks := d.Action.(model.AcquireLock); locks || !d.Repaired.Equal(first) {
+		t.Errorf("got the action %v and a last repair at %s, want no repair after that at %s", d.Action, d.Repaired, first)
+	}
+}
+
 // TestRefusalReachesOthers checks the advice of a node next to a wrong voter that cannot be repaired.
 func TestRefusalReachesOthers(t *testing.T) {
 	for want, report := range map[string]model.VerifyReport{
@@ -198,9 +208,14 @@ func TestRepairNeedsWriteCheck(t *testing.T) {
 	} {
 		a := follower()
 		a.view.JoinObstacles = c.check
+		earlier := t0.AddDate(0, -1, 0)
+		a.view.Record.Data.Repair = model.Repair{Member: 77, At: earlier}
 		a.changeHealth(func(h *model.Health) { h.CorruptAlarm = true }) // so the repair needs no lock
 		a.decide()
 		_, removes := a.confirm("BAA").Action.(model.RemoveMember)
+		if got := a.view.Record.Data.Repair; c.removes && !got.Earlier.Equal(earlier) {
+			t.Errorf("the saved repair %+v has lost the one at %s", got, earlier)
+		}
 		if saved := a.view.Record.Data.Repair.Member == 1; removes != c.removes || saved != c.removes {
 			t.Errorf("%s: the node removes its member: %t, and has saved the repair: %t; want %t", c.name, removes, saved, c.removes)
 		}

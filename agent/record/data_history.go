@@ -22,8 +22,9 @@ type fileHistory struct {
 }
 
 type fileRepair struct {
-	Member model.MemberID `json:"member"`
-	At     time.Time      `json:"at"`
+	Member  model.MemberID `json:"member"`
+	At      time.Time      `json:"at"`
+	Earlier time.Time      `json:"earlier,omitzero"`
 }
 
 // loadHistory returns the history of an instance's data. If the file is missing or unreadable, the history is

@@ -12,7 +12,8 @@ import (
 // withHistory returns the sample together with the part that has its own file.
 func withHistory() model.Record {
 	r := sample()
-	r.Data = model.DataHistory{Agreed: "12-34.5", Repair: model.Repair{Member: 0xfedcba9876543212, At: time.Date(2026, 1, 2, 3, 4, 5, 14, time.UTC)}}
+	r.Data = model.DataHistory{Agreed: "12-34.5", Repair: model.Repair{Member: 0xfedcba9876543212, At: time.Date(2026, 1, 2, 3, 4, 5, 14, time.UTC),
+		Earlier: time.Date(2026, 1, 1, 3, 4, 5, 15, time.UTC)}}
 	return r
 }
 
@@ -27,8 +28,12 @@ func TestHistoryKeepsVersion(t *testing.T) {
 
 func TestHistoryFile(t *testing.T) {
 	const first = `{"version": 1, "instance": "i-0a", "agreed_database": "12-34.5", "repair": {"member": "fedcba9876543212", "at": "2026-01-02T03:04:05.000000014Z"}}`
+	withEarlier := strings.Replace(first, "}}", `, "earlier": "2026-01-01T03:04:05.000000015Z"}}`, 1)
+	oneRepair := withHistory().Data
+	oneRepair.Repair.Earlier = time.Time{}
 	for content, want := range map[string]model.DataHistory{
-		first:                                  withHistory().Data,
+		first:                                  oneRepair,
+		withEarlier:                            withHistory().Data,
 		first[:40]:                             {},
 		"":                                     {},
 		strings.Replace(first, "0a", "0b", 1):  {},

@@ -14,8 +14,11 @@ func isOutvoted(p *know.Pass) bool { return p.IsWrong(p.Own) && p.DisputedVoters
 // LastRepair returns when this node last replaced a member whose data was wrong, or zero.
 func LastRepair(p *know.Pass) time.Time {
 	rec := p.View.Record
-	if rec.Instance != p.View.Self.Instance || rec.Data.Repair.Member == rec.Member {
+	if rec.Instance != p.View.Self.Instance {
 		return time.Time{}
+	}
+	if rec.Data.Repair.Member == rec.Member {
+		return rec.Data.Repair.Earlier
 	}
 	return rec.Data.Repair.At
 }
@@ -36,7 +39,7 @@ func saveRepair(p *know.Pass) (model.Verdict, bool) {
 	if saved || !p.State.Verify.Findings.Of(p.Own).State.Differs() {
 		return model.Verdict{}, false
 	}
-	rec.Data.Repair = model.Repair{Member: p.Own, At: p.Now}
+	rec.Data.Repair = model.Repair{Member: p.Own, At: p.Now, Earlier: LastRepair(p)}
 	return model.Verdict{Reason: model.Rejoining, Detail: "saving the repair", Action: model.WriteRecord{Why: "repair", Record: rec}}, true
 }
 
