@@ -127,3 +127,19 @@ func TestStaticJoinWhileFull(t *testing.T) {
 		t.Errorf("the alarm is active: %t, and the links are %v; want no alarm, and a link to %s", c.noSpace, c.links, m.id)
 	}
 }
+
+// TestFullLeaderBesideWrongVoter leaves no voter that may take the leadership, and the alarm prevents each repair.
+func TestFullLeaderBesideWrongVoter(t *testing.T) {
+	t.Parallel()
+	w := scene{3, withDefrag, func(w *world, all []*machine) {
+		w.find(all[1])
+		w.current().remove(all[2].disk.data.member)
+		all[2].crashAgent()
+		w.wait(time.Minute)
+		w.fillAndCompact(60)
+	}}.run(Options{Seed: 1})
+	if c := w.current(); c.noSpace || c.voters() != 2 || !c.votersDiffer() {
+		t.Errorf("got %d voters that differ: %t, and an alarm: %t; want 2, true and false", c.voters(), c.votersDiffer(), c.noSpace)
+	}
+	report(t, w.result())
+}

@@ -133,6 +133,13 @@ func TurnBlocker(p *know.Pass) say.Text {
 	return say.Text{}
 }
 
+// mustKeepLeading reports whether this node's member leads, and each other voter has wrong data. No repair can
+// end that during the alarm, so the member is defragmented like a single one.
+func mustKeepLeading(p *know.Pass) bool {
+	mayLead := func(m model.Member) bool { return !m.Learner && m.ID != p.Own && !p.IsWrong(m.ID) }
+	return p.View.Health[p.Own].Value.Leader == p.Own && !slices.ContainsFunc(p.List.Members, mayLead)
+}
+
 func defragmentInTurn(p *know.Pass) model.Verdict {
 	defragments := model.Verdict{Reason: model.Defragmenting}.Sayingf("the database of {this node}'s member is full")
 	if _, runs := running(p); runs {
@@ -150,7 +157,7 @@ func defragmentInTurn(p *know.Pass) model.Verdict {
 	case !p.LockIsFresh():
 		return model.Verdict{Reason: model.LockUnavailable, Detail: p.View.Lock.Err}
 	}
-	if ver, blocked := disrupt.NoOtherLeader(p); blocked {
+	if ver, blocked := disrupt.NoOtherLeader(p); blocked && !mustKeepLeading(p) {
 		return ver
 	}
 	// Until the next probe, the size is that from before the last defragmentation.
