@@ -46,7 +46,7 @@ func (c *Client) KeepQueued(ctx context.Context, task model.KeepQueued, onChange
 			c.cfg.Log.Warn("cannot keep this node's entry in the lock's queue", "reason", string(task.Reason), "error", rerr.Error())
 		}
 		err = rerr
-		sleep.For(ctx, c.timing.retry)
+		sleep.For(ctx, c.pauseAfter(err))
 	}
 	if cause := context.Cause(ctx); errors.Is(cause, model.ErrStillQueued) || l == mainQueue && errors.Is(cause, model.ErrAgentStopping) {
 		c.lease.keepEntry(l)
@@ -63,6 +63,14 @@ func (c *Client) KeepQueued(ctx context.Context, task model.KeepQueued, onChange
 		return fmt.Errorf("keep queue entry: %w", err)
 	}
 	return nil
+}
+
+// pauseAfter returns how long KeepQueued waits after an error. An alarm can last for days.
+func (c *Client) pauseAfter(err error) time.Duration {
+	if errors.Is(err, rpctypes.ErrCorrupt) || errors.Is(err, rpctypes.ErrNoSpace) {
+		return c.timing.renew
+	}
+	return c.timing.retry
 }
 
 // queueWaiter is the state of one call of KeepQueued.

@@ -90,11 +90,12 @@ func (a *agent) keepQueued(d model.KeepQueued, runs func() bool) {
 	if !runs() {
 		return
 	}
-	if _, c := a.server(0); c != nil && c.enqueue(a.m.id, a.m.bootID(), d) {
+	_, c := a.server(0)
+	if c != nil && c.enqueue(a.m.id, a.m.bootID(), d) {
 		a.queued[d.Leaves()] = c
 	}
 	pause := renewAfter // if the queue entry has expired by then, the node creates a new entry
-	if a.queued[d.Leaves()] == nil {
+	if hasAlarm := c != nil && c.refusesWrites(); a.queued[d.Leaves()] == nil && !hasAlarm {
 		pause = time.Second
 	}
 	a.w.after(pause, func() { a.keepQueued(d, runs) })
