@@ -54,7 +54,7 @@ func (m *machine) underAlarm() bool {
 func (c *cluster) couldRefuteAlarm(id model.MemberID) bool {
 	voters := slices.DeleteFunc(slices.Clone(c.members), func(e *member) bool { return e.learner })
 	right := slices.DeleteFunc(slices.Clone(voters), func(e *member) bool { return c.copies[e.id] != Copy{} })
-	return c.copies[id] == Copy{} && len(right) >= model.Quorum(len(voters))
+	return c.copies[id] == Copy{} && 2*len(right) > len(voters)
 }
 
 // setCopy changes the data of a member.
