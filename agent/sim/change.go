@@ -46,8 +46,9 @@ type etcdChange struct {
 	oldEntries bool // the log has entries of 3.5
 	// slot is that of the last restart for a change, and slotStarted is set when etcd has started after it.
 	slot, slotStarted time.Time
-	// request is the operator's command for which the machine has last restarted.
+	// request is the operator's command for which the machine has last restarted, and applied is that change.
 	request int
+	applied start
 }
 
 // changes is the world's part in the changes.
@@ -218,7 +219,7 @@ func (m *machine) applyChange(act model.ApplyChange) {
 	if !act.Corrects {
 		m.takeStage(act.TLS)
 		m.checkChangeStops()
-		m.change.slot, m.change.request = act.Slot, m.w.changes.request
+		m.change.slot, m.change.request, m.change.applied = act.Slot, m.w.changes.request, m.change.next
 	}
 	m.change.failures, m.disk.allowed = 0, true
 	m.restartUnit()

@@ -10,7 +10,7 @@ import (
 // The invariants of changes.
 const (
 	// ChangeStops requires that one command of an operator restarts a second member only after the first one
-	// has served with the change.
+	// has served with its change.
 	ChangeStops Invariant = "ChangeStops"
 	// NextStartWorks requires that no agent restarts etcd, reboots, or grants the lock if the next start of etcd
 	// skips a version, or cannot read the log.
@@ -25,12 +25,8 @@ const (
 func (m *machine) checkChangeStops() {
 	for _, o := range m.w.machines {
 		restartedBefore := o != m && o.change.request == m.w.changes.request
-		unproven := o.change.served != m.change.next
-		if m.w.opt.TLS { // one command can take the members to different stages
-			unproven = o.change.served != o.change.next
-		}
-		if restartedBefore && unproven {
-			m.w.check.fail(m.w.now, ChangeStops, "%s restarts with the change %q, with which %s has never served", m.id, m.change.next.name, o.id)
+		if restartedBefore && o.change.served != o.change.applied { // one command can bring each member another change
+			m.w.check.fail(m.w.now, ChangeStops, "%s restarts with the change %q, although %s has never served with its change", m.id, m.change.next.name, o.id)
 		}
 	}
 }
