@@ -52,9 +52,8 @@ func (m *machine) underAlarm() bool {
 // couldRefuteAlarm reports whether a member has the right data, and so does a majority of the voters. Without
 // such a majority, no agent can tell a false alarm from a true one.
 func (c *cluster) couldRefuteAlarm(id model.MemberID) bool {
-	voters := slices.DeleteFunc(slices.Clone(c.members), func(e *member) bool { return e.learner })
-	right := slices.DeleteFunc(slices.Clone(voters), func(e *member) bool { return c.copies[e.id] != Copy{} })
-	return c.copies[id] == Copy{} && 2*len(right) > len(voters)
+	right := slices.DeleteFunc(slices.Clone(c.members), func(e *member) bool { return e.learner || c.copies[e.id] != Copy{} })
+	return c.copies[id] == Copy{} && 2*len(right) > c.voters()
 }
 
 // setCopy changes the data of a member.
