@@ -2,8 +2,6 @@ package assemble
 
 import (
 	"context"
-	"crypto/tls"
-	"errors"
 	"net"
 	"time"
 
@@ -49,7 +47,7 @@ func (n *node) hasNoCAYet(ctx context.Context, aws *lifecycle.Client, g model.Gr
 	return err == nil && len(all) == len(ids)
 }
 
-// lacksCertificate needs an answer in plain text, or an alert instead of a certificate. A closed connection proves nothing.
+// lacksCertificate reports whether an agent has answered, and has no certificate.
 func lacksCertificate(ctx context.Context, caFile, agentURL string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -60,6 +58,5 @@ func lacksCertificate(ctx context.Context, caFile, agentURL string) bool {
 	_, err = anonymous.Handshake(ctx, func(ctx context.Context, address string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}, model.WithScheme("https", agentURL))
-	alert, isOp := errors.AsType[*net.OpError](err)
-	return isOp && alert.Op == "remote error" || errors.As(err, new(tls.RecordHeaderError))
+	return certs.OffersNoCertificate(err)
 }

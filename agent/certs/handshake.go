@@ -78,6 +78,12 @@ func verdict(conn *tls.Conn) error {
 	return err
 }
 
+// OffersNoCertificate reports whether [Set.Handshake] has failed because the server answered in plain text, or sent an
+// alert instead of a certificate. A closed connection proves nothing.
+func OffersNoCertificate(err error) bool {
+	return isAlert(err) || errors.As(err, new(tls.RecordHeaderError))
+}
+
 func isAlert(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "remote error"
