@@ -70,19 +70,26 @@ func (w *Watch) hasAuthentication(ctx context.Context) (bool, error) {
 	return false, fmt.Errorf("%w: %w", errNoAnswer, err)
 }
 
-// JoinObstacles adds the gateway's check to those of the unit.
+// JoinObstacles adds the gateway's check to those of the unit. If that check fails, the unit's obstacles say more than its error.
 func (w *Watch) JoinObstacles(ctx context.Context) ([]string, error) {
 	found, err := w.Unit.JoinObstacles(ctx)
-	if err != nil || len(found) > 0 || !w.Unit.Config.AllowsPlainText() {
+	if err != nil || !w.Unit.Config.AllowsPlainText() {
 		return found, err
 	}
+	why, err := w.nextStartOpensGateway(ctx)
+	if why != "" {
+		found = append(found, why)
+	}
+	if len(found) > 0 {
+		return found, nil
+	}
+	return nil, err
+}
+
+func (w *Watch) nextStartOpensGateway(ctx context.Context) (string, error) {
 	next, err := w.Unit.NextStart(ctx)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	why, err := w.opensGateway(ctx, next)
-	if why == "" {
-		return nil, err
-	}
-	return []string{why}, nil
+	return w.opensGateway(ctx, next)
 }
