@@ -2,6 +2,7 @@ package tlswatch
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,8 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/test/world/fakesystemd"
+	"github.com/quorumd/quorumd/units"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
@@ -43,5 +46,35 @@ func TestSilentEtcd(t *testing.T) {
 			check("with authentication", true, nil, tt.withAuth)
 			check("during the next election", false, context.DeadlineExceeded, tt.withAuth)
 		})
+	}
+}
+
+// TestAllObstaclesAtOnce checks that an obstacle in the unit hides no open gateway, and that a silent etcd hides no obstacle.
+func TestAllObstaclesAtOnce(t *testing.T) {
+	cfg := config.Default().Etcd
+	cfg.TLS, cfg.DataDir = config.TLSOptional, t.TempDir()
+	host, err := fakesystemd.New(fakesystemd.HostConfig{Dir: t.TempDir(), Units: []fakesystemd.Unit{{Name: cfg.Unit, ExecStart: []string{"/usr/bin/etcd"}}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer host.PowerOff()
+	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", host.Address())
+	conn, err := units.Dial(t.Context(), units.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	unit := &etcdunit.Unit{Conn: conn, DropIns: host.Dirs(), Config: cfg, Store: record.Store{Dir: t.TempDir()}, Self: model.Self{PeerURL: "http://outdated:2380"}}
+	for _, tt := range []struct {
+		silence error
+		want    []string
+	}{
+		{nil, []string{"URLs", "would bypass the passwords"}},
+		{context.DeadlineExceeded, []string{"URLs"}},
+	} {
+		w := &Watch{Unit: unit, HasAuthentication: func(context.Context) (bool, error) { return true, tt.silence }}
+		if got, err := w.JoinObstacles(t.Context()); err != nil || !slices.EqualFunc(got, tt.want, strings.Contains) {
+			t.Errorf("with etcd's error %v: got the obstacles %q (%v), want %q", tt.silence, got, err, tt.want)
+		}
 	}
 }
