@@ -63,6 +63,9 @@ func TestEncryptedLoss(t *testing.T) {
 	l.says(true, processhosts.KeyInParameter().Renew, "Created")
 	l.repeat(l.node, "quorumd backup now")
 	l.awaitOutput(l.node, "quorumd doctor", "cannot decrypt some older backups")
+	// The log resumes with the agent's next attempt, and its history begins at a snapshot after that.
+	l.writeSecret()
+	l.repeat(l.node, "quorumd backup now")
 	l.writeSecret()
 	history := fmt.Sprint("quorumd backup history --values ", secretKey, l.secrets)
 	l.awaitOutput(l.node, history, fmt.Sprint(secretValue, l.secrets))
