@@ -44,13 +44,19 @@ func undoRequest(w *world) error {
 
 	// A key goes back through several requests, but not past a write between them.
 	a, first := l.put(app, "/cfg/0"), l.put(admin, "/cfg/0")
+	// Other clients, such as the fleet's writer, also have revisions in a range. Only --match keeps their writes.
+	const bystander = "/bystander"
+	get(l.clients[admin].Put(l.ctx, bystander, "kept"))
 	l.put(admin, "/cfg/1")
 	b := l.put(app, "/cfg/1")
 	get(l.delete(admin, a.Key))
 	l.put(admin, a.Key)
 	last := l.put(admin, b.Key)
-	p = l.paste(fmt.Sprintf("quorumd backup undelete --changed %d-%d,%d-%d", first.Revision, b.Revision-1, b.Revision+1, last.Revision))
+	p = l.paste(fmt.Sprintf("quorumd backup undelete --changed %d-%d,%d-%d --match '/cfg/*'", first.Revision, b.Revision-1, b.Revision+1, last.Revision))
 	l.wantWrites(p.want(0), map[string]string{a.Key: a.Value, b.Key: b.Value})
+	if get(l.clients[admin].Get(l.ctx, bystander)).Count != 1 {
+		return fmt.Errorf("the command has removed %s: %s", bystander, p)
+	}
 	return nil
 }
 
