@@ -300,6 +300,14 @@ func leasesEnd(w *world) error {
 		defer get(slowdisk.Delay(w.etcdPID(h.ID), 5*time.Millisecond))()
 	}
 	w.awaitLines(`is slow.*\d+ leases a second begin or end.*\n.*: quorumd top$`)
+	// The warning can end before the last lease does, and the rest would be a second load in the next scenario.
+	must(fleetcheck.Until(w.ctx, time.Second, "all leases to end", func(ctx context.Context) error {
+		left, err := client.Get(ctx, tenant+"session/", clientv3.WithPrefix(), clientv3.WithCountOnly())
+		if err == nil && left.Count > 0 {
+			return fmt.Errorf("%d are left", left.Count)
+		}
+		return err
+	}))
 	return w.awaitNothingToDo()
 }
 
