@@ -168,3 +168,20 @@ func TestFirstObstacleWins(t *testing.T) {
 		t.Errorf("the cause is %q, want %q", got, want)
 	}
 }
+
+// TestAlarmBehindFirewall checks that an operator is not told to wait for a comparison that no agent can begin.
+func TestAlarmBehindFirewall(t *testing.T) {
+	s := &scene{newVerifying(steady())}
+	s.confirm("AAA")
+	s.changeHealth(func(h *model.Health) { h.CorruptAlarm = true })
+	for _, want := range []string{"CORRUPT alarm$", "cannot be compared .*client port"} {
+		advance(&s.view, time.Minute)
+		for member, node := range map[model.MemberID]model.InstanceID{2: "i-2", 3: "i-3"} {
+			changePeer(&s.view, node, func(o *model.Peer) { o.Etcd = reportFor[know.Serving] })
+			s.view.Health[member] = model.Fact[model.Health]{Err: "timed out", TimedOut: true}
+		}
+		if got := s.decide().Summary.Text(); !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("the status is %q, want one that matches %q", got, want)
+		}
+	}
+}

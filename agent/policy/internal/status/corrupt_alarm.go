@@ -1,6 +1,8 @@
 package status
 
 import (
+	"cmp"
+
 	"github.com/quorumd/quorumd/agent/internal/problem"
 	"github.com/quorumd/quorumd/agent/internal/say"
 	"github.com/quorumd/quorumd/agent/model"
@@ -57,22 +59,22 @@ func startForComparison(a *adviser) model.NextStep {
 	return a.about(a.unhealthy[0], problem.AlarmAndVoterDown.Step)
 }
 
-// cannotCompare reports whether the newest comparison has failed. One from before the alarm counts only if
-// no agent begins another, for example because none reaches a second voter.
+// cannotCompare reports whether the newest comparison during the alarm has failed, or whether no agent
+// begins one, for example because none reaches a second voter. A worker knows neither.
 func cannotCompare(a *adviser) bool {
 	t := a.State.Verify
-	if t.Newest.Err == "" {
-		return false
+	if a.Config.Role == model.RoleWorker || t.Newest.Began.After(t.AlarmSince) {
+		return t.Newest.Err != ""
 	}
 	isComparing := t.Running
 	for _, f := range a.View.Peers {
 		isComparing = isComparing || a.isColleague(f) && f.Value.Verify.Comparing
 	}
-	return t.Newest.Began.After(t.AlarmSince) || !isComparing && a.Lasts("no agent compares", advice.AMoment)
+	return !isComparing && a.Lasts("no agent compares", advice.AMoment)
 }
 
 func alarmNotCompared(a *adviser) cause {
-	return a.alarm(problem.AlarmNotCompared, say.Error(a.State.Verify.Newest.Err))
+	return a.alarm(problem.AlarmNotCompared, say.Error(cmp.Or(a.State.Verify.Newest.Err, "no agent has begun; one must reach etcd's client port on the other voters")))
 }
 
 func awaitComparison(a *adviser) model.NextStep {
