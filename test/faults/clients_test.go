@@ -296,10 +296,7 @@ func leasesEnd(w *world) error {
 		}
 		return nil
 	}))
-	for _, h := range w.Hosts() {
-		defer get(slowdisk.Delay(w.etcdPID(h.ID), 5*time.Millisecond))()
-	}
-	w.awaitLines(`is slow.*\d+ leases a second begin or end.*\n.*: quorumd top$`)
+	w.warnsOfEndingLeases()
 	// The warning can end before the last lease does, and the rest would be a second load in the next scenario.
 	must(fleetcheck.Until(w.ctx, time.Second, "all leases to end", func(ctx context.Context) error {
 		left, err := client.Get(ctx, tenant+"session/", clientv3.WithPrefix(), clientv3.WithCountOnly())
@@ -309,6 +306,15 @@ func leasesEnd(w *world) error {
 		return err
 	}))
 	return w.awaitNothingToDo()
+}
+
+// warnsOfEndingLeases slows the syncs until the warning has begun and ended.
+func (w *world) warnsOfEndingLeases() {
+	for _, h := range w.Hosts() {
+		defer get(slowdisk.Delay(w.etcdPID(h.ID), 5*time.Millisecond))()
+	}
+	w.awaitLines(`is slow.*\d+ leases a second begin or end.*\n.*: quorumd top$`)
+	must(w.awaitNothingToDo())
 }
 
 func floodOfWrites(w *world) error {
