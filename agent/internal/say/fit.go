@@ -18,12 +18,7 @@ func (t Text) Fit(room int) string {
 	if excess() <= 0 {
 		return l.String()
 	}
-	for _, p := range l.pieces {
-		isNamedAnyway := func(o piece) bool { return o.part == 0 && o.isOrLists(p.words) }
-		if p.kind == node && p.part != 0 && l.parts[p.part].rank == aside && slices.ContainsFunc(l.pieces, isNamedAnyway) {
-			l.parts[p.part].rank = filler
-		}
-	}
+	l.rankByNodes()
 	l.leaveOut(filler)
 	for i, p := range l.pieces {
 		if len(p.names) > 2 && excess() > 0 {
@@ -53,8 +48,42 @@ func (t Text) Fit(room int) string {
 				l.parts[i].leftOut = excess() > 0
 			}
 		}
+		if r == otherNode {
+			l.pointToOtherNodes(excess)
+		}
 	}
 	return l.String()
+}
+
+// rankByNodes gives less weight to an aside that repeats a node, and more to a later clause that adds one.
+func (l *layout) rankByNodes() {
+	for _, p := range l.pieces {
+		if p.kind != node || p.part == 0 {
+			continue
+		}
+		isNamedAnyway := slices.ContainsFunc(l.pieces, func(o piece) bool { return o.part == 0 && o.isOrLists(p.words) })
+		switch part := &l.parts[p.part]; {
+		case part.rank == aside && isNamedAnyway:
+			part.rank = filler
+		case part.rank == laterClause && !isNamedAnyway:
+			part.rank = max(otherNode, l.parts[part.parent].rank)
+		}
+	}
+}
+
+// pointToOtherNodes ends the line with the nodes whose clauses do not fit, as far as their names do.
+func (l *layout) pointToOtherNodes(excess func() int) {
+	lead := "; see also "
+	for _, p := range l.pieces {
+		part := l.parts[p.part]
+		isShown := func(o piece) bool { return l.shows(o.part) && o.isOrLists(p.words) }
+		isMissing := p.kind == node && part.rank == otherNode && !part.lacksValue && !slices.ContainsFunc(l.pieces, isShown)
+		if isMissing && excess()+len(lead+p.words) <= 0 {
+			l.write(0, phrase, lead)
+			l.write(0, node, p.words)
+			lead = ", "
+		}
+	}
 }
 
 func (l *layout) leaveOut(least rank) {

@@ -37,7 +37,8 @@ type part struct {
 type rank int
 
 const (
-	aside rank = iota
+	aside     rank = iota
+	otherNode      // a later clause about a node that the first one does not name
 	opening
 	laterClause
 	filler

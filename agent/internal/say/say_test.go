@@ -78,6 +78,7 @@ func TestFit(t *testing.T) {
 	}
 	off := func(node string) Text { return Phrase("{node} is off").With(Node(node)) }
 	fails := func(err string) Text { return Phrase("{node} cannot start[ ({error})]").With(Node("n1"), Error(err)) }
+	hangs := func(node string) Text { return Phrase("{node} has an etcd that does not respond").With(Node(node)) }
 	silent := func(nodes ...string) Text { return Phrase("no report from {nodes}").With(Nodes(nodes)) }
 	for _, c := range []struct {
 		text Text
@@ -86,7 +87,11 @@ func TestFit(t *testing.T) {
 	}{
 		{atRisk(off("n1")), 50, "2 of 3 are healthy, and etcd stops soon: n1 is off"},
 		{atRisk(off("n1")), 49, "2 of 3 are healthy: n1 is off"},
-		{atRisk(off("n1"), off("n2")), 39, "2 of 3 are healthy: n1 is off"},
+		{atRisk(off("n1"), off("n2")), 39, "n1 is off; n2 is off"},
+		{atRisk(off("n1"), fails("no disk")), 39, "2 of 3 are healthy: n1 is off"},
+		{atRisk(off("n1"), hangs("n2"), hangs("n3")), 39, "n1 is off; see also n2, n3"},
+		{atRisk(off("n1"), hangs("n2"), hangs("n2")), 42, "2 of 3 are healthy: n1 is off; see also n2"},
+		{atRisk(off("n1"), hangs("n2"), hangs("n3")), 25, "n1 is off; see also n2"},
 		{atRisk(off(first), off(second)), 105, "2 of 3 are healthy: " + first + " is off; " + second + " is off"},
 		{atRisk(fails("permission denied"), off("n2")), 40, "n1 cannot start (permission denied)"},
 		{fails("an I/O error"), 29, "n1 cannot start"},
