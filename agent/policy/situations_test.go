@@ -185,3 +185,17 @@ func TestAlarmBehindFirewall(t *testing.T) {
 		}
 	}
 }
+
+// TestAlarmOnWorker checks that a worker, which sees no comparisons, does not claim that none has begun.
+func TestAlarmOnWorker(t *testing.T) {
+	s := &scene{newVerifying(steady())}
+	s.cfg.Role, s.cfg.LockGroup = model.RoleWorker, "web"
+	s.view.Self.Instance, s.view.Record = "i-9", model.Record{}
+	s.changeHealth(func(h *model.Health) { h.CorruptAlarm = true })
+	for range 3 {
+		advance(&s.view, time.Minute)
+		if got := s.decide().Summary.Text(); !strings.HasSuffix(got, "CORRUPT alarm") {
+			t.Errorf("the status is %q, want one that only names the alarm", got)
+		}
+	}
+}
