@@ -8,7 +8,6 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/internal/etcdunit"
 	"github.com/quorumd/quorumd/test/world/fakesystemd"
-	"github.com/quorumd/quorumd/units"
 )
 
 // unitVersion is the version of etcd that a unit starts.
@@ -20,17 +19,7 @@ func (v unitVersion) Version(context.Context) (string, error) { return string(v)
 // changed to another minor version.
 func TestDefragDoesNotUpgrade(t *testing.T) {
 	const unit = "etcd-member.service"
-	host, err := fakesystemd.New(fakesystemd.HostConfig{Dir: t.TempDir(), Units: []fakesystemd.Unit{{Name: unit, ExecStart: []string{"/bin/sleep", "60"}}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(host.PowerOff)
-	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", host.Address())
-	conn, err := units.Dial(t.Context(), units.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(conn.Close)
+	_, conn := fakesystemd.DialNew(t, fakesystemd.Unit{Name: unit, ExecStart: []string{"/bin/sleep", "60"}})
 	for next, want := range map[unitVersion]string{"": "<nil>", "3.6.17": "<nil>", "3.7.3": unit + " would start etcd 3.7.3 instead of 3.6.16"} {
 		u := &etcdunit.Unit{Conn: conn, Config: config.Etcd{Unit: unit}, Version: next}
 		if got := fmt.Sprint(checkRestart(t.Context(), u, "3.6.16")); got != want {

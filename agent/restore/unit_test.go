@@ -15,13 +15,7 @@ import (
 
 // dialSystemd connects to a new emulated host with these units.
 func dialSystemd(t *testing.T, all ...fakesystemd.Unit) *units.Conn {
-	host, err := fakesystemd.New(fakesystemd.HostConfig{Dir: t.TempDir(), Units: all})
-	must(t, err)
-	t.Cleanup(host.PowerOff)
-	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", host.Address())
-	conn, err := units.Dial(t.Context(), units.Options{})
-	must(t, err)
-	t.Cleanup(func() { conn.Close() })
+	_, conn := fakesystemd.DialNew(t, all...)
 	return conn
 }
 

@@ -25,17 +25,7 @@ func newUnitHost(t *testing.T, unit fakesystemd.Unit) unitHost {
 	t.Helper()
 	cfg := config.Default().Etcd
 	unit.Name, cfg.DataDir = cfg.Unit, t.TempDir()
-	host, err := fakesystemd.New(fakesystemd.HostConfig{Dir: t.TempDir(), Units: []fakesystemd.Unit{unit}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(host.PowerOff)
-	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", host.Address())
-	conn, err := units.Dial(t.Context(), units.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
+	host, conn := fakesystemd.DialNew(t, unit)
 	return unitHost{host, &etcdunit.Unit{Conn: conn, DropIns: host.Dirs(), Config: cfg, Address: "127.0.0.1", Store: record.Store{Dir: t.TempDir()},
 		Log: slog.New(slog.DiscardHandler), Version: &units.EtcdVersion{Unit: cfg.Unit, Services: conn},
 		Self:    model.Self{Instance: "i-a", PeerURL: cfg.PeerURL("127.0.0.1"), ClientURL: cfg.ClientURL("127.0.0.1")},

@@ -168,17 +168,7 @@ func TestFirstStartNeedsSettings(t *testing.T) {
 // peers. The other members know the old peer URL, so the voter must start with its old settings.
 func TestPeerURLChanged(t *testing.T) {
 	const unit = "etcd-member.service"
-	host, err := fakesystemd.New(fakesystemd.HostConfig{Dir: t.TempDir(), Units: []fakesystemd.Unit{{Name: unit, ExecStart: []string{"/bin/sleep", "1000"}}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(host.PowerOff)
-	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", host.Address())
-	conn, err := units.Dial(t.Context(), units.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
+	host, conn := fakesystemd.DialNew(t, fakesystemd.Unit{Name: unit, ExecStart: []string{"/bin/sleep", "1000"}})
 	store := record.Store{Dir: t.TempDir()}
 	if err := store.Save(model.Record{Instance: "i-a", Member: 1, Cluster: 9, EtcdStarted: true,
 		Voters: []model.Voter{{Member: 1, Instance: "i-a", PeerURL: "http://10.0.0.7:2380"}}}); err != nil {

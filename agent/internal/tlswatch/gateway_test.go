@@ -13,7 +13,6 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/test/world/fakesystemd"
-	"github.com/quorumd/quorumd/units"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
@@ -53,17 +52,7 @@ func TestSilentEtcd(t *testing.T) {
 func TestAllObstaclesAtOnce(t *testing.T) {
 	cfg := config.Default().Etcd
 	cfg.TLS, cfg.DataDir = config.TLSOptional, t.TempDir()
-	host, err := fakesystemd.New(fakesystemd.HostConfig{Dir: t.TempDir(), Units: []fakesystemd.Unit{{Name: cfg.Unit, ExecStart: []string{"/usr/bin/etcd"}}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer host.PowerOff()
-	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", host.Address())
-	conn, err := units.Dial(t.Context(), units.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
+	host, conn := fakesystemd.DialNew(t, fakesystemd.Unit{Name: cfg.Unit, ExecStart: []string{"/usr/bin/etcd"}})
 	unit := &etcdunit.Unit{Conn: conn, DropIns: host.Dirs(), Config: cfg, Store: record.Store{Dir: t.TempDir()}, Self: model.Self{PeerURL: "http://outdated:2380"}}
 	for _, tt := range []struct {
 		silence error
