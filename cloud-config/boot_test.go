@@ -93,7 +93,7 @@ func within(t *testing.T, d time.Duration) context.Context {
 // newHost creates a host but does not start it. The host is a container without internet access.
 func newHost(t *testing.T) *systemdlab.Host {
 	t.Helper()
-	l, err := systemdlab.New(within(t, 10*time.Minute), systemdlab.Options{Logf: t.Logf})
+	l, err := systemdlab.New(within(t, 10*time.Minute), systemdlab.Options{Logf: systemdlab.LinesTo(t.Output())})
 	if err != nil {
 		result.Fatal(t, err)
 	}

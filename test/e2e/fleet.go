@@ -137,7 +137,7 @@ func New(t *testing.T, cfg Config) *Fleet {
 	if f.bin, err = build(ctx, cfg.Etcd); err != nil {
 		result.Fatal(t, err)
 	}
-	if f.Lab, err = systemdlab.New(ctx, systemdlab.Options{Logf: t.Logf, Full: cfg.System != nil}); err != nil {
+	if f.Lab, err = systemdlab.New(ctx, systemdlab.Options{Logf: systemdlab.LinesTo(t.Output()), Full: cfg.System != nil}); err != nil {
 		result.Fatal(t, err)
 	}
 	t.Cleanup(func() {

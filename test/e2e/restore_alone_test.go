@@ -136,7 +136,7 @@ func startPlainMachines(t *testing.T, count byte, prepare ...func(*systemdlab.Ho
 	cfg.setDefaults()
 	bin, err := build(ctx, cfg.Etcd)
 	must(err)
-	l, err := systemdlab.New(ctx, systemdlab.Options{Logf: t.Logf})
+	l, err := systemdlab.New(ctx, systemdlab.Options{Logf: systemdlab.LinesTo(t.Output())})
 	must(err)
 	t.Cleanup(func() { must(l.Close()) })
 	for n := range count {

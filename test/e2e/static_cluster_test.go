@@ -50,7 +50,7 @@ func (s *staticCluster) openLab() {
 	done, err := freecpu.Await(s.t.Context())
 	s.must(err)
 	s.t.Cleanup(done)
-	s.lab, err = systemdlab.New(s.t.Context(), systemdlab.Options{Logf: s.t.Logf})
+	s.lab, err = systemdlab.New(s.t.Context(), systemdlab.Options{Logf: systemdlab.LinesTo(s.t.Output())})
 	s.must(err)
 	s.t.Cleanup(s.close)
 }

@@ -136,7 +136,7 @@ func startStatic(t *testing.T) *staticCluster {
 	release, err := buildStaticRelease()
 	s.must(err)
 	unit := s.debianUnit()
-	s.lab, err = systemdlab.New(ctx, systemdlab.Options{Logf: t.Logf})
+	s.lab, err = systemdlab.New(ctx, systemdlab.Options{Logf: systemdlab.LinesTo(t.Output())})
 	s.must(err)
 	t.Cleanup(s.close)
 	for n, name := range []string{"etcd-a", "etcd-b", "etcd-c"} {

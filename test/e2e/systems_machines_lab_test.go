@@ -39,7 +39,7 @@ func newOwnMachines(t *testing.T, system *distros.System) *ownMachines {
 	var err error
 	o.bin, err = build(t.Context(), cfg.Etcd)
 	o.must(err)
-	o.lab, err = systemdlab.New(t.Context(), systemdlab.Options{Logf: t.Logf, Full: true})
+	o.lab, err = systemdlab.New(t.Context(), systemdlab.Options{Logf: systemdlab.LinesTo(t.Output()), Full: true})
 	o.must(err)
 	t.Cleanup(o.close)
 	o.internet, err = distros.NewInternet(t.Context(), o.lab, cfg.address(3), nil, filepath.Dir(o.bin.etcd))

@@ -115,7 +115,7 @@ func startReaderHost(t *testing.T, o systemdlab.Options) readerHost {
 	defer cancel()
 	program, err := checkout.Build(ctx, "./test/e2e/unitreader", os.Stderr)
 	must(err)
-	o.Logf = t.Logf
+	o.Logf = systemdlab.LinesTo(t.Output())
 	l, err := systemdlab.New(ctx, o)
 	must(err)
 	t.Cleanup(func() { must(l.Close()) })

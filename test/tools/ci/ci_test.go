@@ -58,6 +58,7 @@ func TestLapse(t *testing.T) {
 }
 
 func TestKinds(t *testing.T) {
+	t.Output().Write([]byte("a host is up\n"))
 	for _, kind := range []string{"late", "not judged", "wrong", "plain"} {
 		t.Run("is "+kind, func(t *testing.T) {
 			left, _ := os.ReadFile(kind)

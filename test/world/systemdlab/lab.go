@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -26,6 +27,12 @@ type Options struct {
 	// Full selects a second root file system: Debian 13 with Docker, podman, Ignition, cloud-init and
 	// sshd. Its hosts get the privileges that containers need.
 	Full bool
+}
+
+// LinesTo returns a function for [Options.Logf]. Use it with a test's Output. A line of t.Logf looks like an error of
+// that test, so CI would report a wrong result if a subtest were only late.
+func LinesTo(w io.Writer) func(format string, args ...any) {
+	return log.New(w, "", 0).Printf
 }
 
 // Lab is one network of hosts. It is safe for concurrent use.

@@ -38,7 +38,7 @@ func within(t *testing.T) context.Context {
 
 func newLab(t *testing.T) *Lab {
 	t.Helper()
-	l, err := New(within(t), Options{Logf: t.Logf}) // the first run builds the root file system
+	l, err := New(within(t), Options{Logf: LinesTo(t.Output())}) // the first run builds the root file system
 	if err != nil {
 		result.Fatal(t, err)
 	}
