@@ -189,3 +189,23 @@ func TestLastRightCopyOutlastsFault(t *testing.T) {
 		})
 	}
 }
+
+// TestKeptCopyStartsAgain reboots a terminating node that keeps the last right copy. Its volume is mounted late, so
+// systemd does not start etcd. Nobody can save or choose a copy whose etcd is stopped.
+func TestKeptCopyStartsAgain(t *testing.T) {
+	t.Parallel()
+	w := scene{3, asInit, func(w *world, all []*machine) {
+		wrongLeaderSendsSnapshot.play(w, all)
+		right := all[2]
+		w.wait(time.Minute)
+		w.groupTerminates(right)
+		w.wait(10 * time.Second)
+		w.bindLate(right)
+		w.wait(4 * time.Minute)
+		right.mount()
+		if err := w.within(time.Minute, "the right copy serves", func() bool { return w.current().serves(right) }); err != nil {
+			t.Error(err)
+		}
+	}}.run(Options{Seed: 1})
+	w.checkInvariants(t, 0)
+}

@@ -64,7 +64,7 @@ func (l *leaver) stoppedAlone() model.Verdict {
 	case !know.IsFresh(l.Pass, model.SourceGroup, g, know.GroupFresh):
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}
 	case !GroupHasEnded(l.Pass):
-		return model.Verdict{Reason: model.StartingEtcd, Detail: l.Own.String() + " starts again, because it is the last voter", Action: model.StartEtcd{Initial: l.InitialMembers()}}
+		return l.startAgain("it is the last voter")
 	}
 	return l.endCluster()
 }

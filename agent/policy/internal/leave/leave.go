@@ -162,16 +162,23 @@ func neverMember(p *know.Pass) bool {
 
 // mustStartAgain reports whether this node must start its member again before it leaves. This is
 // necessary if no member responds, because the other members might need this node's vote for a
-// quorum. The result is false if the agent itself has stopped etcd, or if the data might be a copy
-// from another instance.
-func (l *leaver) mustStartAgain() bool {
+// quorum.
+func (l *leaver) mustStartAgain() bool { return !l.HasList && l.canStartAgain() }
+
+// canStartAgain reports whether this node's member is stopped, and may start. The result is false if the agent
+// itself has stopped etcd, or if the data might be a copy from another instance.
+func (l *leaver) canStartAgain() bool {
 	hasSavedMember := l.Own != 0 && l.Own == l.Record().Member
-	if l.HasList || !hasSavedMember || !l.EtcdStopped() {
+	if !hasSavedMember || !l.EtcdStopped() {
 		return false
 	}
 	staysStopped := l.View.Outcomes[model.StopEtcd{}.Key()].Done() && !l.neededAgain()
 	hasOwnData := l.DirHasData() && !l.VolumeReplaced()
 	return !staysStopped && hasOwnData
+}
+
+func (l *leaver) startAgain(because string) model.Verdict {
+	return model.Verdict{Reason: model.StartingEtcd, Detail: l.Own.String() + " starts again, because " + because, Action: model.StartEtcd{Initial: l.InitialMembers()}}
 }
 
 // decide returns the next step of a leaving node.
@@ -195,7 +202,7 @@ func (l *leaver) decide() model.Verdict {
 	case !l.isMember:
 		ver := l.withoutList()
 		if ver.Reason == model.MembersUnavailable && l.mustStartAgain() {
-			ver = model.Verdict{Reason: model.StartingEtcd, Detail: l.Own.String() + " starts again, because the other members possibly need its vote", Action: model.StartEtcd{Initial: l.InitialMembers()}}
+			ver = l.startAgain("the other members possibly need its vote")
 		}
 		return ver
 	case l.member.Learner:
@@ -255,7 +262,10 @@ func (l *leaver) unhealthyVoter() model.Verdict {
 		return model.Verdict{Reason: model.MemberUnhealthy, Detail: l.member.ID.String(), Recheck: at}
 	}
 	if why, keeps := verify.KeepsLastCopy(l.Pass, l.member); keeps {
-		return l.stayWithoutLock(why)
+		if stay := l.stayWithoutLock(why); stay.Action != nil || !l.canStartAgain() {
+			return stay
+		}
+		return l.startAgain("its copy can be the last right one")
 	}
 	why, blocked := l.cannotRemove()
 	switch l.CountReports().Own.State {
