@@ -49,6 +49,8 @@ type etcdChange struct {
 	// request is the operator's command for which the machine has last restarted, and applied is that change.
 	request int
 	applied start
+	// proven reports whether etcd has served with applied. A later member on this machine can have another start.
+	proven bool
 }
 
 // changes is the world's part in the changes.
@@ -156,6 +158,7 @@ func (m *machine) awaitProof() {
 			m.awaitProof()
 		default:
 			c.served, c.fallBacks = c.running, 0
+			c.proven = c.proven || c.served == c.applied
 			m.touchChange()
 		}
 	})
@@ -220,6 +223,7 @@ func (m *machine) applyChange(act model.ApplyChange) {
 		m.takeStage(act.TLS)
 		m.checkChangeStops()
 		m.change.slot, m.change.request, m.change.applied = act.Slot, m.w.changes.request, m.change.next
+		m.change.proven = m.change.served == m.change.applied
 	}
 	m.change.failures, m.disk.allowed = 0, true
 	m.restartUnit()

@@ -25,7 +25,7 @@ const (
 func (m *machine) checkChangeStops() {
 	for _, o := range m.w.machines {
 		restartedBefore := o != m && o.change.request == m.w.changes.request
-		if restartedBefore && o.change.served != o.change.applied { // one command can bring each member another change
+		if restartedBefore && !o.change.proven { // one command can bring each member another change
 			m.w.check.fail(m.w.now, ChangeStops, "%s restarts with the change %q, although %s has never served with its change", m.id, m.change.next.name, o.id)
 		}
 	}
