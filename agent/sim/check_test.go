@@ -72,3 +72,26 @@ func TestOnlyOperatorSettlesDispute(t *testing.T) {
 		}
 	}
 }
+
+// TestVerdictEndsWithItsAgent checks that the other agents are held to a verdict only while a process or a disk has it.
+func TestVerdictEndsWithItsAgent(t *testing.T) {
+	t.Parallel()
+	knows := func(d Difference) *agent { return &agent{informed: informed{received: evidence{d}}} }
+	saved := model.Record{Findings: model.Findings{{Member: 1, State: model.DataWrong}}}
+	for name, c := range map[string]struct {
+		machine *machine
+		want    bool
+	}{
+		"the agent has crashed at once":    {&machine{disk: new(disk)}, false},
+		"an agent knows only a dispute":    {&machine{disk: new(disk), agent: knows(Difference{Member: 1, Other: 2})}, false},
+		"an agent knows another verdict":   {&machine{disk: new(disk), agent: knows(Difference{Member: 2})}, false},
+		"an agent knows it":                {&machine{disk: new(disk), agent: knows(Difference{Member: 1})}, true},
+		"a dispute has replaced it":        {&machine{disk: new(disk), agent: knows(Difference{Member: 1, Other: 2, Reopened: true})}, true},
+		"an agent has saved it":            {&machine{disk: &disk{record: saved}}, true},
+		"an agent had the time to save it": {&machine{disk: &disk{evidence: evidence{{Member: 1}}}}, true},
+	} {
+		if got := c.machine.remembersVerdict(1); got != c.want {
+			t.Errorf("%s: the machine remembers the verdict: got %t, want %t", name, got, c.want)
+		}
+	}
+}

@@ -20,8 +20,8 @@ type Difference struct {
 	Other model.MemberID
 	// At is when the second result was delivered.
 	At time.Duration
-	// Reopened reports whether this is a dispute about a member that a majority has outvoted before. It lasts
-	// whatever becomes of Other.
+	// Reopened reports whether this is a dispute about a member that a majority has outvoted before, as a machine
+	// still remembers. It lasts whatever becomes of Other.
 	Reopened bool
 }
 
@@ -186,10 +186,22 @@ func (c *comparison) reopened(isSecond bool) (disputes evidence) {
 		other := slices.IndexFunc(c.Hashes, h.Differs)
 		isConfirmed := other >= 0 && (isSecond || known.has(h.Member))
 		if isConfirmed && a.w.isOutvoted(h.Member) && !known.outvoted(h.Member) {
-			disputes = append(disputes, Difference{Cluster: c.Cluster, Member: h.Member, Copy: c.copies[h.Member], Other: c.Hashes[other].Member, At: a.w.now, Reopened: true})
+			isRemembered := slices.ContainsFunc(a.w.machines, func(m *machine) bool { return m.remembersVerdict(h.Member) })
+			disputes = append(disputes, Difference{Cluster: c.Cluster, Member: h.Member, Copy: c.copies[h.Member], Other: c.Hashes[other].Member, At: a.w.now, Reopened: isRemembered})
 		}
 	}
 	return disputes
+}
+
+// remembersVerdict reports whether the machine's agent or disk still shows that a majority has outvoted a member. A
+// verdict is lost if its agent crashes before it has saved or published it.
+func (m *machine) remembersVerdict(id model.MemberID) bool {
+	all := m.disk.evidence
+	if m.agent != nil {
+		all = slices.Concat(all, m.agent.informed.received)
+	}
+	isVerdict := func(d Difference) bool { return d.Member == id && (d.Other == 0 || d.Reopened) }
+	return slices.ContainsFunc(all, isVerdict) || m.disk.record.Findings.Of(id).State == model.DataWrong
 }
 
 // readEvidence returns a function to call when the agent has stored the result of a poll. The agent then
