@@ -95,3 +95,24 @@ func TestVerdictEndsWithItsAgent(t *testing.T) {
 		}
 	}
 }
+
+// TestDisputeStaysOpen checks for how long an operator may let member 1 rejoin while another node waits to join.
+func TestDisputeStaysOpen(t *testing.T) {
+	t.Parallel()
+	const equalAt = time.Hour
+	dispute := Difference{Cluster: 9, Member: 2, Other: 1, At: 2 * time.Hour}
+	for name, c := range map[string]struct {
+		shown evidence
+		want  bool
+	}{
+		"nothing has decided":        {evidence{dispute}, true},
+		"the member is outvoted":     {evidence{dispute, {Cluster: 9, Member: 1, At: 3 * time.Hour}}, false},
+		"the member was equal since": {evidence{{Cluster: 9, Member: 2, Other: 1, At: time.Minute}}, false},
+		"another cluster has had it": {evidence{{Cluster: 8, Member: 2, Other: 1, At: dispute.At}}, false},
+		"another member is outvoted": {evidence{{Cluster: 9, Member: 2, At: dispute.At}}, false},
+	} {
+		if got := c.shown.leavesOpen(9, 1, equalAt); got != c.want {
+			t.Errorf("%s: the dispute is open: got %t, want %t", name, got, c.want)
+		}
+	}
+}

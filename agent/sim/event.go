@@ -80,7 +80,7 @@ type Applied struct {
 	// reserved its slot of the lock.
 	SlotUncompared bool
 	// Undecided reports whether the voters' data differs, no majority of witnesses shows which is right,
-	// and the agent has been shown that.
+	// and the agent has been shown that. It stays true until a comparison has found the node's member equal or wrong.
 	Undecided bool
 	// Volume is the disk of the instance.
 	Volume string

@@ -48,6 +48,12 @@ func (e evidence) hasDispute() bool {
 	return slices.ContainsFunc(e, func(d Difference) bool { return d.Other != 0 })
 }
 
+// leavesOpen reports whether a cluster has had a dispute since a member was last found equal, and no majority has
+// outvoted that member. The other side can have left: copies of one database settle nothing while a voter is off.
+func (e evidence) leavesOpen(cluster model.ClusterID, id model.MemberID, equalAt time.Duration) bool {
+	return !e.outvoted(id) && slices.ContainsFunc(e, func(d Difference) bool { return d.Cluster == cluster && d.Other != 0 && d.At > equalAt })
+}
+
 func (e evidence) has(id model.MemberID) bool {
 	return slices.ContainsFunc(e, func(d Difference) bool { return d.Member == id })
 }

@@ -30,6 +30,7 @@ func (a *agent) newCall(act model.Action) *call {
 	c.removalRequested = a.isRequestedRemoval(act)
 	c.refusedClients = a.m.runsWith(refusesClients)
 	c.known, c.uncompared = a.known(), a.informed.comparedAt < a.m.terminatingSince && !c.refusedClients
+	c.unsettled = a.informed.decided.leavesOpen(a.m.disk.data.cluster, a.m.memberID(), a.w.data.equalAt[a.m.memberID()])
 	h := &a.m.hashes
 	if lock, acquires := act.(model.AcquireLock); acquires && (lock.Claim.Phase == model.Reserved || !a.m.holdsLock()) {
 		h.reservedAt = a.w.now
@@ -65,7 +66,7 @@ func (a *agent) applied(c *call) Applied {
 	e.Drained, e.UndoFailed = c.drained, c.drained && m.sys.undoFailed
 	e.SlotUncompared, e.Volume = c.slotUncompared, m.disk.volume
 	if in := m.cluster(); in != nil && a.w.data.flaws > 0 {
-		e.Undecided = in.votersDiffer() && !in.witnessesDecide() && c.known.hasDispute()
+		e.Undecided = c.unsettled || in.votersDiffer() && !in.witnessesDecide() && c.known.hasDispute()
 	}
 	e.PausedFor = a.pausedFor(c)
 	e.Fence, e.Via, e.StillListed = m.disk.files.fence, a.via, m.isListed()
