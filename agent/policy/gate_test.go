@@ -143,3 +143,18 @@ func TestEndsWithGroup(t *testing.T) {
 		}
 	}
 }
+
+// TestPauseNeedsNoFreshLock checks that a release that keeps failing, as during a CORRUPT alarm, makes the agent read
+// the lock only before the next attempt. It must never act on the stale one.
+func TestPauseNeedsNoFreshLock(t *testing.T) {
+	h := model.Holder{Instance: "i-1", Member: 1, Cluster: 9, Reason: model.LockForReboot, Phase: model.Reserved, Boot: "earlier", Revision: 7}
+	for ago, want := range map[time.Duration]model.Reason{10 * time.Second: model.BackOff, time.Minute: model.LockUnavailable} {
+		v := steady()
+		v.Lock = model.Observed(model.Lock{Slots: 1, Holders: []model.Holder{h}}, t0.Add(-4*time.Second))
+		v.Outcomes = map[string]model.Outcome{h.Release().Key(): {Failures: 9, Ended: t0.Add(-ago)}}
+		_, d := Next(withoutComparisons(), model.State{}, v)
+		if got := d.Verdicts[model.ConcernReboot]; got.Reason != want || got.Action != nil {
+			t.Errorf("%s after the last failure: got %+v, want %s without an action", ago, got, want)
+		}
+	}
+}

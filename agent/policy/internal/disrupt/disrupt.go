@@ -96,10 +96,16 @@ func continueDisruption(p *know.Pass, d Disruption, h model.Holder, why model.Ve
 
 // WithFreshLock removes the action from a verdict if the agent must first read the lock again.
 func WithFreshLock(p *know.Pass, ver model.Verdict) model.Verdict {
-	if ver.Action == nil || p.LockIsFresh() {
+	if ver.Action == nil || p.LockIsFresh() || pausesLong(p, ver.Action) {
 		return ver
 	}
 	return model.Verdict{Reason: model.LockUnavailable, Detail: "reading the lock again", Tasks: append(ver.Tasks, model.PollFast{})}
+}
+
+// pausesLong reports whether an action keeps failing, and the gate still holds it back. A read of the lock would be
+// stale again before the next attempt.
+func pausesLong(p *know.Pass, a model.Action) bool {
+	return p.View.Outcomes[a.Key()].Failures >= know.FailureLimit && p.Now.Before(p.RetryAt(a))
 }
 
 // ReleasePending reports whether an earlier release of the slot h can still take effect, because
