@@ -51,7 +51,8 @@ func (e evidence) hasDispute() bool {
 // leavesOpen reports whether a cluster has had a dispute since a member was last found equal, and no majority has
 // outvoted that member. The other side can have left: copies of one database settle nothing while a voter is off.
 func (e evidence) leavesOpen(cluster model.ClusterID, id model.MemberID, equalAt time.Duration) bool {
-	return !e.outvoted(id) && slices.ContainsFunc(e, func(d Difference) bool { return d.Cluster == cluster && d.Other != 0 && d.At > equalAt })
+	isLaterDispute := func(d Difference) bool { return d.Cluster == cluster && d.Other != 0 && d.At > equalAt }
+	return !e.outvoted(id) && slices.ContainsFunc(e, isLaterDispute)
 }
 
 func (e evidence) has(id model.MemberID) bool {

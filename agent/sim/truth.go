@@ -66,7 +66,8 @@ func (a *agent) applied(c *call) Applied {
 	e.Drained, e.UndoFailed = c.drained, c.drained && m.sys.undoFailed
 	e.SlotUncompared, e.Volume = c.slotUncompared, m.disk.volume
 	if in := m.cluster(); in != nil && a.w.data.flaws > 0 {
-		e.Undecided = c.unsettled || in.votersDiffer() && !in.witnessesDecide() && c.known.hasDispute()
+		lacksMajority := in.votersDiffer() && !in.witnessesDecide()
+		e.Undecided = c.unsettled || lacksMajority && c.known.hasDispute()
 	}
 	e.PausedFor = a.pausedFor(c)
 	e.Fence, e.Via, e.StillListed = m.disk.files.fence, a.via, m.isListed()
