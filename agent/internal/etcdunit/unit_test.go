@@ -79,24 +79,13 @@ func TestEtcdEnvironmentTLS(t *testing.T) {
 // TestStartSkippedByGuard checks that Start returns an error immediately if the guard refuses the
 // start. Start must not wait for a process that never starts.
 func TestStartSkippedByGuard(t *testing.T) {
-	dir := t.TempDir()
 	const unit = "etcd-member.service"
-	host, err := fakesystemd.New(fakesystemd.HostConfig{Dir: dir, Units: []fakesystemd.Unit{{Name: unit, ExecStart: []string{"/bin/sleep", "1000"}}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(host.PowerOff)
+	host, conn := fakesystemd.DialNew(t, fakesystemd.Unit{Name: unit, ExecStart: []string{"/bin/sleep", "1000"}})
 	if _, err := host.Dirs().WriteDropIn(units.DropIn{Unit: unit, Name: "10-quorumd-guard.conf", Content: []byte("[Service]\nExecCondition=/bin/false\n")}); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", host.Address())
-	conn, err := units.Dial(ctx, units.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
 	u := &Unit{Conn: conn, DropIns: host.Dirs(), Config: config.Default().Etcd, Address: "10.0.0.7", Store: record.Store{Dir: t.TempDir()},
 		Self:    model.Self{Instance: "i-a", PeerURL: "http://10.0.0.7:2380", ClientURL: "http://10.0.0.7:2379"},
 		Machine: func() (record.MachineID, string, error) { return record.MachineID{ID: "1"}, "boot", nil }}
@@ -195,19 +184,9 @@ func TestPeerURLChanged(t *testing.T) {
 // agent must not report this etcd as stopped, although systemd reports the unit as stopped.
 func TestEtcdOutlivesItsUnit(t *testing.T) {
 	const unit = "etcd-member.service"
-	host, err := fakesystemd.New(fakesystemd.HostConfig{Dir: t.TempDir(), Units: []fakesystemd.Unit{{Name: unit, ExecStart: []string{"/bin/sleep", "60"}}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(host.PowerOff)
+	_, conn := fakesystemd.DialNew(t, fakesystemd.Unit{Name: unit, ExecStart: []string{"/bin/sleep", "60"}})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", host.Address())
-	conn, err := units.Dial(ctx, units.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(conn.Close)
 	u := &Unit{Conn: conn, Config: config.Etcd{Unit: unit, DataDir: t.TempDir()}}
 	stopped := func(when string, want bool) {
 		t.Helper()
