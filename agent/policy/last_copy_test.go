@@ -76,3 +76,21 @@ func TestNoEmptyPromise(t *testing.T) {
 		t.Errorf("got the situation %s with the cause %q, want EndsWithoutQuorum without an upload", got.Situation, got.Cause)
 	}
 }
+
+// TestKeptCopyStartsDespiteSlot checks a terminating node with a disputed copy, a stopped etcd and a slot of the lock. A
+// CORRUPT alarm refuses each release of the slot, and that must not keep etcd stopped.
+func TestKeptCopyStartsDespiteSlot(t *testing.T) {
+	s := &scene{newVerifying(terminatingNode())}
+	s.confirm("abc")
+	s.view.Lock.Value.Holders = heldToLeave(model.Reserved)
+	stopEtcdHere(&s.view)
+	s.lasts(time.Minute)
+	release, releases := s.decide().Action.(model.ReleaseLock)
+	if !releases {
+		t.Fatalf("got %+v, want the release first", s.decision.Verdicts[model.ConcernLeave])
+	}
+	s.view.Outcomes = map[string]model.Outcome{release.Key(): {Failures: 1, Ended: s.view.Now}}
+	if _, starts := s.decide().Action.(model.StartEtcd); !starts {
+		t.Errorf("after a refused release, got %+v, want the start of etcd", s.decision.Verdicts[model.ConcernLeave])
+	}
+}

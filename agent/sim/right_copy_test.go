@@ -191,7 +191,7 @@ func TestLastRightCopyOutlastsFault(t *testing.T) {
 }
 
 // TestKeptCopyStartsAgain reboots a terminating node that keeps the last right copy. Its volume is mounted late, so
-// systemd does not start etcd. Nobody can save or choose a copy whose etcd is stopped.
+// systemd does not start etcd. The agent must start it, so that an operator can save and choose that copy.
 func TestKeptCopyStartsAgain(t *testing.T) {
 	t.Parallel()
 	w := scene{3, asInit, func(w *world, all []*machine) {

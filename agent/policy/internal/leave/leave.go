@@ -262,10 +262,7 @@ func (l *leaver) unhealthyVoter() model.Verdict {
 		return model.Verdict{Reason: model.MemberUnhealthy, Detail: l.member.ID.String(), Recheck: at}
 	}
 	if why, keeps := verify.KeepsLastCopy(l.Pass, l.member); keeps {
-		if stay := l.stayWithoutLock(why); stay.Action != nil || !l.canStartAgain() {
-			return stay
-		}
-		return l.startAgain("its copy can be the last right one")
+		return l.keepLastCopy(why)
 	}
 	why, blocked := l.cannotRemove()
 	switch l.CountReports().Own.State {
@@ -281,6 +278,17 @@ func (l *leaver) unhealthyVoter() model.Verdict {
 		return why
 	}
 	return model.Verdict{Reason: model.Leaving, Detail: l.member.ID.String(), Action: l.remove()}
+}
+
+// keepLastCopy releases the lock, and starts a stopped etcd, because only a copy whose etcd runs can be saved or
+// chosen. A CORRUPT alarm refuses the release, so the start uses the pause before the next attempt.
+func (l *leaver) keepLastCopy(why model.Verdict) model.Verdict {
+	stay := l.stayWithoutLock(why)
+	releasesNow := stay.Action != nil && !l.Now.Before(l.RetryAt(stay.Action))
+	if releasesNow || !l.canStartAgain() {
+		return stay
+	}
+	return l.startAgain("its copy can be the last right one")
 }
 
 // withdrawProposal withdraws this node's proposal of an initial cluster, and waits until no other
