@@ -158,6 +158,9 @@ func TestDisagreementStopsChanges(t *testing.T) {
 		"two clusters":              {func(v *model.View) { publishFence(v, "b", fenceOf(7)) }, model.TagConflict},
 		"the list was not read yet": {func(v *model.View) { v.Group.At = time.Time{} }, ""},
 		"an agent was not read yet": {func(v *model.View) { delete(v.Peers, "b") }, ""},
+		"the agent of an unlisted member has not read its list": {func(v *model.View) {
+			v.Peers["old"] = model.Observed(model.Peer{Instance: "old", ClusterName: "pay"}, t0)
+		}, ""},
 	} {
 		for kind, prepare := range changes {
 			v := onList()

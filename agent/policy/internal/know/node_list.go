@@ -74,11 +74,11 @@ func (p *Pass) ListProblemAmong(compared []model.InstanceID) (model.Verdict, boo
 	if ver, blocked := p.fenceProblem(); blocked {
 		return ver, true
 	}
-	for _, i := range g.Value.Instances {
-		f := p.View.Peers[i.ID]
-		otherMayRespond := i.ID != p.View.Self.Instance && f.Err == ""
+	for _, id := range slices.Concat(g.Value.Fleet(), compared) { // a member's node can be missing from this list
+		f := p.View.Peers[id]
+		otherMayRespond := id != p.View.Self.Instance && f.Err == ""
 		if otherMayRespond && (!IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) || f.Value.ListHash == "") {
-			return model.Verdict{Reason: model.HealthUnknown, Detail: "the agent of " + string(i.ID) + " has not reported its list yet"}, true
+			return model.Verdict{Reason: model.HealthUnknown, Detail: "the agent of " + string(id) + " has not reported its list yet"}, true
 		}
 	}
 	return model.Verdict{}, false
