@@ -408,6 +408,30 @@ func TestStartAgainWithOtherMembers(t *testing.T) {
 	}
 }
 
+// TestFailingJoinStartsRarely checks a learner whose etcd has failed for an hour.
+func TestFailingJoinStartsRarely(t *testing.T) {
+	for _, c := range []struct {
+		active, sub string
+		ago         time.Duration
+		starts      bool
+	}{
+		{"activating", "auto-restart", time.Minute, false},
+		{"activating", "auto-restart", 3 * time.Minute, true},
+		{"failed", "failed", 11 * time.Second, true}, // systemd has given up
+	} {
+		v, ended := newNode("3.6.9"), t0.Add(-c.ago)
+		startLearner(&v, c.sub)
+		v.Unit.Value.Active, v.Group.Value.Instances[3].State = c.active, model.StateInService
+		v.Outcomes[model.StartEtcd{}.Key()] = model.Outcome{Ended: ended, Succeeded: ended}
+		var st model.State
+		st.LaunchingSince = t0.Add(-time.Hour)
+		_, d := Next(withoutComparisons(), st, v)
+		if _, starts := d.Action.(model.StartEtcd); starts != c.starts {
+			t.Errorf("%+v: got %+v", c, d.Verdicts[model.ConcernJoin])
+		}
+	}
+}
+
 // hasTask reports whether a decision has a task of the type D.
 func hasTask[D model.Task](d model.Decision) bool {
 	for _, one := range d.Tasks {

@@ -98,13 +98,21 @@ func startsTooEarly(p *know.Pass, start model.StartEtcd) (refusal, bool) {
 		return refusal{reason: model.VolumeReplaced}, true
 	}
 	last, started := p.View.Outcomes[start.Key()]
-	again := last.Ended.Add(startAgain)
+	again := last.Ended.Add(pauseBetweenStarts(p))
 	return refusal{reason: model.BackOff, recheck: again}, started && p.Now.Before(again) && !join.MembersChanged(p, start)
 }
 
-// startAgain is the pause between two starts of etcd by the agent. It is as long as RestartSec in
-// the etcd units of quorumd and of Flatcar.
-const startAgain = 10 * time.Second
+// pauseBetweenStarts returns the pause between two starts of etcd by the agent. It is usually as long as RestartSec
+// in the etcd units of quorumd and of Flatcar. A join can fail for days, and each start reloads systemd. So the agent
+// then leaves most starts to systemd.
+func pauseBetweenStarts(p *know.Pass) time.Duration {
+	u, since := p.View.Unit.Value, p.State.LaunchingSince
+	joinsTooLong := !since.IsZero() && p.Now.Sub(since) > p.Config.LearnerTimeout
+	if systemdRestarts := u.Failing() && !u.Stopped(); joinsTooLong && systemdRestarts {
+		return 2 * time.Minute
+	}
+	return 10 * time.Second
+}
 
 // unseenSources returns the sources that the agent must observe again after an action, because the
 // action might have changed them. It leaves out the lock if the last observation already shows the
