@@ -81,7 +81,8 @@ func (m *machine) touchLocal() {
 
 // exit simulates that etcd exits by itself. systemd restarts the process after 10 s.
 func (m *machine) exit(why string) {
-	if m.etcd.why != why {
+	sameCause, before := m.etcd.why == why, m.unit()
+	if !sameCause {
 		m.w.logf(m.id, "etcd exits: %s", why)
 	}
 	m.etcd.why = why
@@ -89,7 +90,11 @@ func (m *machine) exit(why string) {
 	m.change.failures++
 	m.etcd.gen++
 	gen := m.etcd.gen
-	m.endProcess(model.Unit{Load: "loaded", Active: "activating", Sub: "auto-restart"})
+	if waits := (model.Unit{Load: "loaded", Active: "activating", Sub: "auto-restart"}); sameCause && m.etcd.unit == waits && m.unit() == before {
+		m.change.ended = m.w.now // a poll would read nothing new
+	} else {
+		m.endProcess(waits)
+	}
 	m.w.after(10*time.Second, func() {
 		if m.on && m.etcd.gen == gen && m.disk.allowed {
 			m.runEtcd()
