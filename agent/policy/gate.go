@@ -28,7 +28,7 @@ type refusal struct {
 //   - the cluster could lose a vote that it needs (gate_votes.go),
 //   - this node would give up its member, and could not join again (gate_join.go),
 //   - the agent has not yet observed the effects of the last action,
-//   - the same action failed recently, or
+//   - the same action failed recently, or keeps failing because no member serves, or
 //   - the action starts etcd too early.
 func gate(p *know.Pass, a model.Action) (refusal, bool) {
 	if p.View.InFlight != nil {
@@ -52,10 +52,19 @@ func gate(p *know.Pass, a model.Action) (refusal, bool) {
 	if at := p.RetryAt(a); p.Now.Before(at) {
 		return refusal{reason: model.BackOff, recheck: at}, true
 	}
+	if awaitsCluster(p, a) {
+		return refusal{reason: model.LockUnavailable, detail: say.Detail(p.View.Lock.Err)}, true
+	}
 	if start, ok := a.(model.StartEtcd); ok {
 		return startsTooEarly(p, start)
 	}
 	return refusal{}, false
+}
+
+// awaitsCluster reports whether an action keeps failing to write next to the lock, while etcd cannot even be read.
+func awaitsCluster(p *know.Pass, a model.Action) bool {
+	unreadable := p.View.Lock.Err != "" && p.View.Members.Err != ""
+	return unreadable && a.ChangedSources() == model.SetOf(model.SourceLock) && p.View.Outcomes[a.Key()].Failures >= know.FailureLimit
 }
 
 // passGate removes the action from a verdict if the gate refuses it. The detail keeps what the concern

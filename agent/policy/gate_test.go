@@ -158,3 +158,18 @@ func TestPauseNeedsNoFreshLock(t *testing.T) {
 		}
 	}
 }
+
+// TestLockWriteAwaitsCluster checks that an agent does not keep writing the result of a request after the quorum is
+// lost, and that it writes again when the cluster is back.
+func TestLockWriteAwaitsCluster(t *testing.T) {
+	for readErr, want := range map[string]model.Reason{"no member serves": model.LockUnavailable, "": model.ApplyingChange} {
+		v := steady()
+		v.Lock.Value.Restarts = []model.RestartRequest{{Instance: "i-1", State: model.RequestOpen, Revision: 5}}
+		v.Change, v.Lock.Err, v.Members.Err = model.Observed(model.Change{}, t0), readErr, readErr
+		v.Outcomes[model.EndRestartRequest{}.Key()] = model.Outcome{Failures: 3, Ended: t0.Add(-time.Minute)}
+		_, d := Next(withoutComparisons(), model.State{}, v)
+		if got := d.Verdicts[model.ConcernReboot]; got.Reason != want || (got.Action != nil) != (readErr == "") {
+			t.Errorf("with the error %q: got %+v, want %s", readErr, got, want)
+		}
+	}
+}
