@@ -199,3 +199,15 @@ func TestReleaseOfChangedLock(t *testing.T) {
 		}
 	}
 }
+
+// TestClientAwaitsReleaseOfOldSlot checks a request while the node still has a slot that it reserved in an earlier boot.
+// The agent releases that slot, so no script may begin under it.
+func TestClientAwaitsReleaseOfOldSlot(t *testing.T) {
+	v := clientRepeatsRequest()
+	h := &v.Lock.Value.Holders[0]
+	h.Phase, h.Boot, v.Requests[0].Scripts = model.Reserved, "earlier", true
+	_, d := Next(withoutComparisons(), model.State{}, v)
+	if d.Action != h.Release() || runsScripts(d, model.ScriptsBefore) {
+		t.Errorf("got the action %+v and the tasks %+v, want only the release", d.Action, d.Tasks)
+	}
+}

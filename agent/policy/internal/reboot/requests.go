@@ -97,7 +97,11 @@ func RequestLock(p *know.Pass, r model.Request, a *model.PendingClaim) model.Ver
 	if !blocked && !operatorHasLock { // an operator keeps the lock, even if another voter fails
 		ver, blocked = disrupt.Blocker(p, p.Config.FreshWithin)
 	}
-	if !blocked {
+	switch {
+	case blocked:
+	case held && reservedInEarlierBoot(p, h):
+		ver = model.Verdict{Reason: model.LockUnavailable}.Sayingf("{this node} first releases the slot that it reserved before the machine rebooted")
+	default:
 		ver = disrupt.Step(p, d)
 	}
 	return AnswerClaim(p, r, ver)

@@ -12,6 +12,11 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/restart"
 )
 
+// reservedInEarlierBoot reports whether the machine has rebooted before this node could use the slot h.
+func reservedInEarlierBoot(p *know.Pass, h model.Holder) bool {
+	return h.Phase == model.Reserved && h.Boot != p.View.Self.Boot
+}
+
 // withLock returns the next step of a node that holds the slot h of the lock. If the instance is
 // terminating, ConcernLeave uses the slot instead.
 func withLock(p *know.Pass, h model.Holder) model.Verdict {
@@ -29,7 +34,7 @@ func withLock(p *know.Pass, h model.Holder) model.Verdict {
 	}
 	same := h.Boot == p.View.Self.Boot
 	switch {
-	case h.Phase == model.Reserved && !same:
+	case reservedInEarlierBoot(p, h):
 		return model.Verdict{Reason: model.ReleasingLock, Action: h.Release()}.Sayingf("{this node} reserved the slot before the machine rebooted")
 	case h.Reason == model.LockForChange:
 		return restart.Step(p)
