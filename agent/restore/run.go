@@ -132,9 +132,11 @@ func (r *Restore) prepareAgent(ctx context.Context, report func(string)) error {
 	if err != nil {
 		return err
 	}
+	// The agent repairs only a known voter, and can read no member list if this one never serves.
+	voters := []model.Voter{{Member: member, Instance: r.self.Instance, PeerURL: r.self.PeerURL}}
 	// If the member is adopted, etcd's unit still has its own settings, which the agent must keep.
 	return r.store.Save(model.Record{Instance: r.self.Instance, Member: member, Cluster: cluster, EtcdStarted: true, Adopted: rec.Adopted,
-		Volume: datadir.Volume(r.Job.Dirs, r.store.Dir), Undo: rec.Undo, Data: rec.Data})
+		Voters: voters, Volume: datadir.Volume(r.Job.Dirs, r.store.Dir), Undo: rec.Undo, Data: rec.Data})
 }
 
 // tagCluster writes the restored cluster to the tags, and to the backup store.

@@ -110,3 +110,16 @@ func TestWrongClusterWaitsForOtherCommand(t *testing.T) {
 	wantError(t, "after a later restore", r.stopWrongCluster(t.Context(), cluster, later.Cluster), "another command")
 	check(true, later.Phase)
 }
+
+// TestRestoredVoterIsSaved checks that the agent knows its voter before etcd has served. Otherwise it would neither
+// undo nor correct a setting that keeps the restored member from serving.
+func TestRestoredVoterIsSaved(t *testing.T) {
+	r := plannedRestore(t)
+	r.self.PeerURL, r.saved.Data = r.Job.PeerURL, &record.RestoredData{}
+	must(t, r.prepareAgent(t.Context(), func(string) {}))
+	rec, err := r.store.Load()
+	must(t, err)
+	if want := (model.Voter{Member: rec.Member, Instance: "a", PeerURL: r.Job.PeerURL}); len(rec.Voters) != 1 || rec.Voters[0] != want {
+		t.Errorf("the record has the voters %+v, want only %+v", rec.Voters, want)
+	}
+}

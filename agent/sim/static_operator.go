@@ -137,7 +137,8 @@ func (w *world) restoreOn(m *machine) {
 	f.Cluster = next.id
 	m.setFence(f)
 	m.disk.record = model.Record{Instance: m.id, Member: m.disk.data.member, Cluster: next.id, EtcdStarted: true, Undo: m.disk.record.Undo,
-		Data: m.disk.record.Data, Adopted: m.disk.record.Adopted, Volume: m.dataDir().Volume}
+		Data: m.disk.record.Data, Adopted: m.disk.record.Adopted, Volume: m.dataDir().Volume,
+		Voters: []model.Voter{{Member: m.disk.data.member, Instance: m.id, PeerURL: m.peerURL()}}}
 	m.node.disabled, m.sys.servedNeeds = false, nil
 	m.startAgent()
 	if w.static.restores == 1 {
