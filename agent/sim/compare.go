@@ -106,7 +106,10 @@ func (c *comparison) read(h *model.MemberHash) (host *machine, revision int64, w
 	case !c.a.m.reaches(host) || !in.serves(host):
 		return nil, 0, callTimeout
 	}
-	return host, in.revisionOf(h.Member, in.committed(in.w.now)), 0
+	if revision = in.revisionOf(h.Member, in.committed(in.w.now)); in.noSpace {
+		revision = max(revision, h.First) // the simulated alarm has its own counter, but etcd's revision never goes back
+	}
+	return host, revision, 0
 }
 
 // begin reads the revisions of all voters, and chooses the highest one that a majority has.
