@@ -432,6 +432,18 @@ func TestFailingJoinStartsRarely(t *testing.T) {
 	}
 }
 
+// TestLongerPauseIsAnnounced checks that a decision expires when the pause between two starts grows.
+func TestLongerPauseIsAnnounced(t *testing.T) {
+	cfg, v, grows := withoutComparisons(), newNode("3.6.9"), t0.Add(time.Millisecond)
+	startLearner(&v, "auto-restart")
+	var st model.State
+	st.LaunchingSince = grows.Add(-cfg.LearnerTimeout)
+	v.Group.Value.Instances[3].State = model.StateInService
+	if _, d := Next(cfg, st, v); !d.Recheck.Equal(grows) {
+		t.Errorf("the next decision is due at %s, want %s", d.Recheck, grows)
+	}
+}
+
 // hasTask reports whether a decision has a task of the type D.
 func hasTask[D model.Task](d model.Decision) bool {
 	for _, one := range d.Tasks {

@@ -116,8 +116,8 @@ func startsTooEarly(p *know.Pass, start model.StartEtcd) (refusal, bool) {
 // then leaves most starts to systemd.
 func pauseBetweenStarts(p *know.Pass) time.Duration {
 	u, since := p.View.Unit.Value, p.State.LaunchingSince
-	joinsTooLong := !since.IsZero() && p.Now.Sub(since) > p.Config.LearnerTimeout
-	if systemdRestarts := u.Failing() && !u.Stopped(); joinsTooLong && systemdRestarts {
+	systemdRestarts := u.Failing() && !u.Stopped()
+	if systemdRestarts && !since.IsZero() && p.Reached(since.Add(p.Config.LearnerTimeout)) {
 		return 2 * time.Minute
 	}
 	return 10 * time.Second
