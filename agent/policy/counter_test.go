@@ -444,6 +444,25 @@ func TestLongerPauseIsAnnounced(t *testing.T) {
 	}
 }
 
+// TestRemovedLearnerStops checks a learner that was removed before its etcd wrote any data. The agent must stop the
+// unit before it forgets that member, whether etcd keeps failing or hangs.
+func TestRemovedLearnerStops(t *testing.T) {
+	for _, sub := range []string{"auto-restart", "start"} {
+		v := newNode("3.6.9")
+		stopped := v.Unit
+		startLearner(&v, sub)
+		v.Members.Value.Members = v.Members.Value.Members[:3]
+		if _, d := Next(withoutComparisons(), model.State{}, v); d.Action != (model.StopEtcd{}) {
+			t.Errorf("in the state %s: got %+v, want the stop of etcd", sub, d.Verdicts[model.ConcernJoin])
+		}
+		v.Unit = stopped
+		_, d := Next(withoutComparisons(), model.State{}, v)
+		if save, saves := d.Action.(model.WriteRecord); !saves || save.Record.Member != 0 {
+			t.Errorf("after the stop: got %+v, want a record without a member", d.Verdicts[model.ConcernJoin])
+		}
+	}
+}
+
 // hasTask reports whether a decision has a task of the type D.
 func hasTask[D model.Task](d model.Decision) bool {
 	for _, one := range d.Tasks {

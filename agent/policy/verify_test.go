@@ -290,19 +290,6 @@ func TestFailedJoinHidesNoDispute(t *testing.T) {
 	}
 }
 
-// TestFailedLearnerStopsDuringDispute checks that systemd does not start the etcd of a removed learner again and again
-// while no node can join. A mere comparison must not stop the unit, because its failures explain a failing join.
-func TestFailedLearnerStopsDuringDispute(t *testing.T) {
-	a := newVerifying(newNode("3.6.0"))
-	a.view.Started, a.view.Unit.Value = t0.Add(-time.Hour), model.Unit{Load: "loaded", Active: "activating", Sub: "auto-restart"}
-	if d := a.decide(); d.Verdicts[model.ConcernJoin].Reason != model.ComparingData || d.Action != nil {
-		t.Errorf("before the comparison, got %+v, want ComparingData without an action", d.Verdicts[model.ConcernJoin])
-	}
-	if d := a.seemsToDiffer("AB-"); d.Action != (model.StopEtcd{}) {
-		t.Errorf("during the dispute, got %+v, want the stop of etcd", d.Verdicts[model.ConcernJoin])
-	}
-}
-
 // TestUnconfirmedDifference checks that a difference that no write can confirm protects the copies, and
 // repairs nothing.
 func TestUnconfirmedDifference(t *testing.T) {

@@ -22,6 +22,10 @@ func withoutData(p *know.Pass) model.Verdict {
 	if !shouldBeInService(p) {
 		return model.Verdict{Reason: model.NotInService, Detail: string(v.Lifecycle.Value)}
 	}
+	if rec := p.Record(); rec.Member != 0 && !p.EtcdStopped() && missingFromList(p, rec) {
+		// Otherwise systemd would keep starting an etcd without a member, which looks like a wrong etcd.data_dir.
+		return model.Verdict{Reason: model.MemberRemoved, Detail: rec.Member.String(), Action: model.StopEtcd{}}
+	}
 	if !v.Unit.Value.Down() {
 		return model.Verdict{Reason: model.StartingEtcd, Detail: v.Unit.Value.Active + "/" + v.Unit.Value.Sub}
 	}
@@ -191,20 +195,10 @@ func joinAsLearner(p *know.Pass) model.Verdict {
 		return waitOrAbandon(p, model.Verdict{Reason: model.LowDiskSpace, Detail: at}, model.Member{})
 	}
 	if ver, blocked := verify.BeforeJoin(p); blocked {
-		return awaitRepair(p, ver)
+		return ver
 	}
 	return waitOrAbandon(p, model.Verdict{Reason: model.Joining, Detail: p.View.Self.PeerURL,
 		Action: model.AddLearner{Instance: p.View.Self.Instance, PeerURL: p.View.Self.PeerURL}}, model.Member{})
-}
-
-// awaitRepair stops the unit of an earlier, failed learner while the cluster's data lets no node join. That can take
-// days, and each start of an etcd without a member looks like a wrong etcd.data_dir. During all other waits, the
-// failing unit shows why this node does not join, see atFault.
-func awaitRepair(p *know.Pass, why model.Verdict) model.Verdict {
-	if why.Reason != model.ComparingData && !p.EtcdStopped() {
-		why.Action = model.StopEtcd{}
-	}
-	return why
 }
 
 // DeleteSavedMember deletes the saved member of this node, because the list of another member no
