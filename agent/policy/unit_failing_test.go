@@ -72,3 +72,16 @@ func TestDownloadAndFailures(t *testing.T) {
 		}
 	}
 }
+
+// TestLostDataHidesNoOtherFault checks a voter without data whose removal waits for another voter. Nothing on this node
+// can end the failures of its unit, so they must not displace the advice for that other voter.
+func TestLostDataHidesNoOtherFault(t *testing.T) {
+	v := steady()
+	loseData(&v)
+	failProbe(&v, 3)
+	v.Unit.Value = model.Unit{Load: "loaded", Active: "activating", Sub: "auto-restart", Failure: "exit status 1"}
+	_, d := Next(withoutComparisons(), model.State{}, v)
+	if join := d.Verdicts[model.ConcernJoin]; join.Reason != model.WouldLoseQuorum || d.Summary.Fault.Reason == model.WarnEtcdFailing {
+		t.Errorf("got the verdict %s and the fault %s, want WouldLoseQuorum and no failing unit", join.Reason, d.Summary.Fault.Reason)
+	}
+}

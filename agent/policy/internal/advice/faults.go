@@ -175,10 +175,12 @@ func (a *Adviser) memberFault(s model.Summary) model.Fault {
 }
 
 // etcdFault returns why this node's etcd does not start, or does not serve with its settings. That can wait while
-// the node has no member, and cannot add one because of the voters' data. It would hide the advice for that data.
+// the node has no member, and cannot add one because of the voters' data, or while its member has lost its data,
+// and too few voters are healthy to remove it. It would hide the advice for those voters.
 func (a *Adviser) etcdFault() model.Fault {
 	join := a.Joining().Reason
-	if waitsForData := join == model.DataDiffers || join == model.CorruptAlarm; waitsForData && a.Record().Member == 0 {
+	waitsForData := (join == model.DataDiffers || join == model.CorruptAlarm) && a.Record().Member == 0
+	if waitsForVoters := join == model.WouldLoseQuorum && a.HasNoData(); waitsForData || waitsForVoters {
 		return model.Fault{}
 	}
 	return cmp.Or(failsWithChange(a.Pass), UnitFault(a.Pass), runsWithChange(a.Pass, model.BlocksMember, restart.Suspicion(a.Pass)))
