@@ -114,3 +114,48 @@ func TestCancelStopsRestarts(t *testing.T) {
 		t.Errorf("got %d restarted members, the holders %v and the violations %v, want only one restart", n, w.holders(), w.check.Violations())
 	}
 }
+
+// TestVoterThatRefusesClientsIsReplaced checks that the replacement of an unhealthy instance does not wait for the
+// fallback. Its member still votes, but is not healthy.
+func TestVoterThatRefusesClientsIsReplaced(t *testing.T) {
+	t.Parallel()
+	changeScene(func(w *world, all []*machine) {
+		m, member := all[1], all[1].memberID()
+		w.plan.launchBeforeTerminate = true
+		w.bootWith(refusesClients, all[1:2])
+		m.failHealthCheck()
+		if err := w.within(3*time.Minute, "the voter is removed", func() bool { return w.current().find(member) == nil }); err != nil {
+			t.Error(err)
+		}
+		if m.terminatingSince != 0 {
+			t.Error("the instance is terminating, so its own agent can have removed the voter")
+		}
+	}).run(Options{Seed: 1}).checkInvariants(t, 0)
+}
+
+// TestRestoredMemberIsRepaired restores a snapshot on a machine whose next start has a bad setting.
+func TestRestoredMemberIsRepaired(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		operator func(*world)
+		within   time.Duration
+	}{
+		"fallback":   {func(*world) {}, 6 * time.Minute},
+		"correction": {(*world).undoChanges, time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			changeScene(func(w *world, all []*machine) {
+				m := all[0]
+				w.install(setting(refusesClients), m)
+				w.restoreOn(m)
+				if w.wait(time.Minute); !m.runsWith(refusesClients) {
+					t.Fatal("the restored member does not run with the bad setting")
+				}
+				c.operator(w)
+				if err := w.within(c.within, "the restored member serves", func() bool { return m.cluster().serves(m) }); err != nil {
+					t.Error(err)
+				}
+			}).run(Options{Seed: 1, Static: true}).checkInvariants(t, 0)
+		})
+	}
+}

@@ -138,6 +138,14 @@ func (s *clusterSeen) wasDown(w window, id model.MemberID) bool {
 	})
 }
 
+// refusedClients reports whether a member refused all clients at some time in a window. It can still have voted.
+func (s *clusterSeen) refusedClients(w window, id model.MemberID) bool {
+	return s.was(w, func(is ClusterIs) bool {
+		m, _ := is.member(id)
+		return m.RefusesClients
+	})
+}
+
 // wasLearner reports whether a member was a learner at some time in a window.
 func (s *clusterSeen) wasLearner(w window, id model.MemberID) bool {
 	return s.was(w, func(is ClusterIs) bool {

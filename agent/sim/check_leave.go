@@ -28,8 +28,7 @@ func (c *Checker) removed(at time.Duration, e Applied, a model.RemoveMember) {
 
 // removalJustified checks that the instance of a removed voter was terminating or terminated, or
 // that the voter had lost its data. The member can also have been a learner when the agent decided.
-// The voter of an instance that its group has discarded can be removed if the voter was down, or cut
-// off from the acting agent.
+// The voter of an instance that its group has discarded can be removed if it did not serve the acting agent.
 func (c *Checker) removalJustified(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
 	owner := c.instance(m.Instance)
 	if owner.Terminated {
@@ -41,7 +40,7 @@ func (c *Checker) removalJustified(at time.Duration, e Applied, s *clusterSeen, 
 	terminating := owner.terminating.sometime(e.window(at, targetAge), isTrue)
 	wiped := m.Instance == e.Instance && e.Wiped
 	probed := e.window(at, c.cfg.StaleAfter)
-	discarded := e.Discarded && (s.wasDown(probed, m.ID) || c.cuts[[2]model.InstanceID{e.Instance, m.Instance}].sometime(probed, isTrue))
+	discarded := e.Discarded && c.failedProbes(probed, e, s, m)
 	mayNeedRepair := e.RejoinRequested || s.wasCorrupt(probed) || len(c.data.differed) > 0
 	switch {
 	case terminating, wiped, discarded, s.wasLearner(c.fresh(at, e), m.ID):
@@ -50,6 +49,11 @@ func (c *Checker) removalJustified(at time.Duration, e Applied, s *clusterSeen, 
 	default:
 		c.fail(at, RemovalJustified, "%s removed %s of %s, which is neither leaving nor terminated", e.Instance, m.ID, m.Instance)
 	}
+}
+
+// failedProbes reports whether a member was down, refused clients, or was cut off from the acting agent at some time in a window.
+func (c *Checker) failedProbes(w window, e Applied, s *clusterSeen, m MemberIs) bool {
+	return s.wasDown(w, m.ID) || s.refusedClients(w, m.ID) || c.cuts[[2]model.InstanceID{e.Instance, m.Instance}].sometime(w, isTrue)
 }
 
 // removedWithQuorum checks that the other voters are a healthy majority.
@@ -96,7 +100,7 @@ func (c *Checker) removedUnderLock(at time.Duration, e Applied, s *clusterSeen, 
 	case own && s.inProgress(m.Instance):
 	case own && late && s.was(w, func(is ClusterIs) bool { return is.inProgress(m.Instance) }):
 	case abandoned && c.hookHalfOver(at, e, m.Instance):
-	case abandoned, own && e.RefusedClients, own && c.waitedForLock(at, e, s):
+	case abandoned, own && e.RefusedClients, !own && s.refusedClients(w, m.ID), own && c.waitedForLock(at, e, s):
 		c.removedNextToHolders(at, e, s, m)
 	default:
 		c.fail(at, OneDisrupted, "%s removed the healthy voter %s without a lock in progress", e.Instance, m.ID)
@@ -104,7 +108,7 @@ func (c *Checker) removedUnderLock(at time.Duration, e Applied, s *clusterSeen, 
 }
 
 // removedNextToHolders checks a removal without the lock before the deadline. The node has waited long
-// enough, or its voter serves no clients, or another agent removes the voter because the node's agent does not respond.
+// enough, or the voter serves no clients, or another agent removes the voter because the node's agent does not respond.
 // Nodes that hold the lock can go down at any moment, so they do not count as healthy.
 func (c *Checker) removedNextToHolders(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
 	voters, rest := s.voters(), 0

@@ -404,7 +404,7 @@ func (c *cluster) report() {
 		is := MemberIs{ID: m.id, Instance: c.instanceOf(m), Learner: m.learner, Version: m.version, Copy: c.copies[m.id]}
 		is.Behind = c.committed(c.w.now)
 		if h := c.host(m.id); h != nil {
-			is.Up = h.etcd.linked >= 0
+			is.Up, is.RefusesClients = h.etcd.linked >= 0, h.runsWith(refusesClients)
 			is.Behind -= min(is.Behind, c.applied(h, m))
 		}
 		e.Members = append(e.Members, is)

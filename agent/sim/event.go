@@ -119,6 +119,8 @@ type MemberIs struct {
 	Learner  bool
 	// Up reports whether the member's process runs and reaches the majority.
 	Up bool
+	// RefusesClients reports whether the member runs with a setting with which it only votes.
+	RefusesClients bool
 	// Version is the version of the member's etcd. It is zero until the other members know the
 	// version.
 	Version model.Version

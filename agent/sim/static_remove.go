@@ -91,7 +91,7 @@ func (c *Checker) removedForOperator(at time.Duration, e Applied, s *clusterSeen
 	w := c.fresh(at, e)
 	// An agent's failed probe counts until the next one, so a voter that has just returned can still seem down.
 	probed := e.window(at, c.cfg.StaleAfter)
-	seemedDown := s.wasDown(probed, m.ID) || s.hadOtherLeader(probed) || c.cuts[[2]model.InstanceID{e.Instance, m.Instance}].sometime(probed, isTrue)
+	seemedDown := c.failedProbes(probed, e, s, m) || s.hadOtherLeader(probed)
 	wasLocked := s.was(w, func(is ClusterIs) bool { return is.inProgress(e.Instance) })
 	if !seemedDown && !wasLocked && !s.wasLearner(w, m.ID) {
 		c.fail(at, OneDisrupted, "%s removed the healthy voter of %s without a lock in progress", e.Instance, m.Instance)
