@@ -168,7 +168,7 @@ func (m *machine) awaitProof() {
 func (m *machine) doHarm() {
 	m.lastFault = m.w.now
 	if c := m.cluster(); m.runsWith(lowQuota) && c.serves(m) && !c.noSpace {
-		c.noSpace, c.contents.compacted = true, max(c.contents.compacted, 1)
+		c.stopWrites()
 		c.spaceChanged()
 		m.w.touchEtcd()
 	}

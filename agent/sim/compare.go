@@ -106,10 +106,7 @@ func (c *comparison) read(h *model.MemberHash) (host *machine, revision int64, w
 	case !c.a.m.reaches(host) || !in.serves(host):
 		return nil, 0, callTimeout
 	}
-	if revision = in.revisionOf(h.Member, in.committed(in.w.now)); in.noSpace {
-		revision = max(revision, h.First) // the simulated alarm has its own counter, but etcd's revision never goes back
-	}
-	return host, revision, 0
+	return host, in.revisionOf(h.Member, in.committed(in.w.now)), 0
 }
 
 // begin reads the revisions of all voters, and chooses the highest one that a majority has.

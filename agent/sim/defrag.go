@@ -36,10 +36,15 @@ func (c *cluster) defragmentAll() {
 // endNoSpace ends the NOSPACE alarm. The next write raises the alarm again if a database is still
 // full.
 func (c *cluster) endNoSpace() {
-	c.noSpace = slices.ContainsFunc(c.w.machines, func(m *machine) bool {
+	anyFull := slices.ContainsFunc(c.w.machines, func(m *machine) bool {
 		isFull := m.etcd.running && m.fills(m.disk.data.grown, 99) || m.runsWith(lowQuota)
 		return isFull && m.disk.data.cluster == c.id
 	})
+	if !anyFull {
+		c.noSpace = false
+	} else if !c.noSpace {
+		c.stopWrites()
+	}
 	c.report()
 	c.w.touch(model.SourceHealth)
 }

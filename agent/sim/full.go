@@ -58,11 +58,17 @@ func (c *cluster) atQuota() bool {
 	})
 }
 
+// stopWrites raises the alarm NOSPACE. The revision stays where the clients have left it.
+func (c *cluster) stopWrites() {
+	c.noSpace = true
+	c.contents.revision = max(c.contents.revision, c.revisionAt(c.committed(c.w.now)))
+	c.contents.compacted = max(c.contents.compacted, 1)
+}
+
 // raiseAlarm lets the history of revisions fill all databases.
 func (c *cluster) raiseAlarm() {
-	c.noSpace = true
 	c.contents.revision += 1000
-	c.contents.compacted = max(c.contents.compacted, 1)
+	c.stopWrites()
 	c.contents.size, c.contents.requested = cmp.Or(c.w.quotas.launch, 4*dbSize), false
 	for _, m := range c.holders() {
 		m.disk.data.grown = c.contents.size
