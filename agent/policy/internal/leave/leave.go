@@ -284,7 +284,7 @@ func (l *leaver) unhealthyVoter() model.Verdict {
 // chosen. A CORRUPT alarm refuses the release, so the start uses the pause before the next attempt.
 func (l *leaver) keepLastCopy(why model.Verdict) model.Verdict {
 	stay := l.stayWithoutLock(why)
-	releasesNow := stay.Action != nil && !l.Now.Before(l.RetryAt(stay.Action))
+	releasesNow := stay.Action != nil && l.Reached(l.RetryAt(stay.Action))
 	if releasesNow || !l.canStartAgain() {
 		return stay
 	}
