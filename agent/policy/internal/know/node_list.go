@@ -74,7 +74,9 @@ func (p *Pass) ListProblemAmong(compared []model.InstanceID) (model.Verdict, boo
 	if ver, blocked := p.fenceProblem(); blocked {
 		return ver, true
 	}
-	for _, id := range slices.Concat(g.Value.Fleet(), compared) { // a member's node can be missing from this list
+	nodes := slices.Concat(g.Value.Fleet(), compared) // a member's node can be missing from this list
+	slices.Sort(nodes)
+	for _, id := range slices.Compact(nodes) {
 		f := p.View.Peers[id]
 		otherMayRespond := id != p.View.Self.Instance && f.Err == ""
 		if otherMayRespond && (!IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) || f.Value.ListHash == "") {
