@@ -146,6 +146,7 @@ func TestRestoredMemberIsRepaired(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			changeScene(func(w *world, all []*machine) {
 				m := all[0]
+				w.wait(10 * time.Minute) // until the agents have adopted the cluster
 				w.install(setting(refusesClients), m)
 				w.restoreOn(m)
 				if w.wait(time.Minute); !m.runsWith(refusesClients) {
@@ -158,4 +159,26 @@ func TestRestoredMemberIsRepaired(t *testing.T) {
 			}).run(Options{Seed: 1, Static: true}).checkInvariants(t, 0)
 		})
 	}
+}
+
+// TestFailingLearnerStaysVisible checks that the stop of a removed learner's etcd hides its failure only for a moment.
+func TestFailingLearnerStaysVisible(t *testing.T) {
+	t.Parallel()
+	changeScene(func(w *world, all []*machine) {
+		m := all[1]
+		w.wait(10 * time.Minute) // until the agents have adopted the cluster
+		w.install(setting(exitsAtStart), m)
+		w.changeDisk(m, w.newDisk())
+		blamesUnit := func() bool { return m.agent != nil && strings.Contains(m.agent.summary.Cause, "keeps failing") }
+		for attempt := range 3 {
+			earlier := m.disk.record.Member
+			isNewLearner := func() bool { return m.disk.record.Member != 0 && m.disk.record.Member != earlier }
+			if err := w.within(time.Hour, "the node adds a learner", isNewLearner); err != nil {
+				t.Fatalf("attempt %d: %v\n%s", attempt, err, strings.Join(w.result().Transcript, "\n"))
+			}
+			if err := w.within(2*time.Minute, "the status names the failing unit", blamesUnit); err != nil {
+				t.Fatalf("attempt %d: %v; it says: %s", attempt, err, m.readStatus().Text())
+			}
+		}
+	}).run(Options{Seed: 1, Static: true}).checkInvariants(t, 0)
 }
