@@ -176,6 +176,9 @@ func TestFailingLearnerStaysVisible(t *testing.T) {
 			if err := w.within(time.Hour, "the node adds a learner", isNewLearner); err != nil {
 				t.Fatalf("attempt %d: %v\n%s", attempt, err, strings.Join(w.result().Transcript, "\n"))
 			}
+			if blamesUnit() {
+				t.Errorf("attempt %d: the status names the failures from before the stop", attempt)
+			}
 			if err := w.within(2*time.Minute, "the status names the failing unit", blamesUnit); err != nil {
 				t.Fatalf("attempt %d: %v; it says: %s", attempt, err, m.readStatus().Text())
 			}

@@ -195,8 +195,7 @@ func (m *machine) powerOff() {
 	m.on = false
 	m.sys.shuttingDown = false
 	m.crashAgent()
-	m.etcd.gen++
-	m.endProcess(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"})
+	m.stopUnit()
 	m.w.touch(model.SourcePeers)
 	m.w.checkQuorum()
 }

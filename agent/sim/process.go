@@ -63,6 +63,7 @@ func (m *machine) restartUnit() {
 
 func (m *machine) stopUnit() {
 	m.etcd.gen++
+	m.change.failures = 0 // package etcdunit reports no failure for a stopped unit
 	m.endProcess(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"})
 }
 
