@@ -28,6 +28,9 @@ type Watch struct {
 	// HasAuthentication asks etcd.
 	HasAuthentication func(context.Context) (bool, error)
 
+	// rewriting is held while a restart changes the unit. The drop-ins and systemd's copy of them then differ.
+	rewriting sync.Mutex
+
 	mu    sync.Mutex
 	ports ownPorts
 	links triedLinks
@@ -47,6 +50,39 @@ func (w *Watch) Observe(ctx context.Context, own model.Health) (model.Change, er
 		c.TLS, err = w.observe(ctx, c.Runs)
 	}
 	return c, err
+}
+
+// Apply implements [agent.Changes].
+func (w *Watch) Apply(ctx context.Context, how model.ApplyChange) error {
+	w.rewriting.Lock()
+	defer w.rewriting.Unlock()
+	return w.Changes.Apply(ctx, how)
+}
+
+// FallBack implements [agent.Changes].
+func (w *Watch) FallBack(ctx context.Context, how model.FallBack) error {
+	w.rewriting.Lock()
+	defer w.rewriting.Unlock()
+	return w.Changes.FallBack(ctx, how)
+}
+
+// unitNow describes etcd's unit at one moment.
+type unitNow struct {
+	run     string
+	next    *launch.Etcd
+	written model.TLSStage
+}
+
+// readUnit never sees half of a restart. That would look like an obstacle, which ends the round on all nodes.
+func (w *Watch) readUnit(ctx context.Context) (unitNow, error) {
+	w.rewriting.Lock()
+	defer w.rewriting.Unlock()
+	u := w.Unit
+	state, service, err := u.Conn.StateAndService(ctx, u.Config.Unit)
+	if err != nil {
+		return unitNow{}, err
+	}
+	return unitNow{state.InvocationID, launch.Read(service.Unit), u.WrittenStage()}, nil
 }
 
 // missingKey describes a configuration that would change TLS without the rounds, or returns "".
@@ -79,39 +115,38 @@ func (w *Watch) observe(ctx context.Context, runs bool) (model.TLSState, error) 
 	defer w.mu.Unlock()
 	u, v := w.Unit, w.View()
 	t := model.TLSState{Goal: u.Config.TLSGoal(), Manual: u.Self.OwnSettings || v.Record.Adopted}
-	state, service, err := u.Conn.StateAndService(ctx, u.Config.Unit)
+	unit, err := w.readUnit(ctx)
 	if err != nil {
 		return t, err
 	}
-	next := launch.Read(service.Unit)
-	if t.Next = etcdunit.StageOfUnit(next); !runs {
+	if t.Next = etcdunit.StageOfUnit(unit.next); !runs {
 		return t, nil
 	}
 	var tries sync.WaitGroup
 	tries.Go(func() { t.Reaches, t.Unreached = w.tryLinks(ctx, &v) })
-	t.Runs, t.PeerScheme = w.readPorts(ctx, state.InvocationID)
+	t.Runs, t.PeerScheme = w.readPorts(ctx, unit.run)
 	tries.Wait()
 	if t.Manual && t.HasRound() {
-		t.Settings = u.MissingFor(t.Runs.Toward(t.Goal), next)
+		t.Settings = u.MissingFor(t.Runs.Toward(t.Goal), unit.next)
 	}
-	if t.Obstacle = w.obstacle(ctx, t, next); t.Obstacle == "" {
-		t.Obstacle = w.loginObstacle(ctx, t, next)
+	if t.Obstacle = w.obstacle(ctx, t, unit); t.Obstacle == "" {
+		t.Obstacle = w.loginObstacle(ctx, t, unit.next)
 	}
 	return t, nil
 }
 
 // obstacle returns what is against the next round on this node. Wrong certificates never block the way back.
-func (w *Watch) obstacle(ctx context.Context, t model.TLSState, next *launch.Etcd) string {
+func (w *Watch) obstacle(ctx context.Context, t model.TLSState, unit unitNow) string {
 	u := w.Unit
 	switch {
 	case t.Next == 0:
 		return "the URLs at which " + u.Config.Unit + " listens fit no round, because only one port has TLS, or a script sets them: correct them, or remove etcd.tls"
-	case !t.Manual && t.HasRound() && t.Next != u.WrittenStage():
+	case !t.Manual && t.HasRound() && t.Next != unit.written:
 		return u.Config.Unit + " overrides the URLs at which etcd listens: remove them from the unit, and run systemctl daemon-reload"
 	case !t.HasRound() || t.Goal < t.Runs:
 		return ""
 	case t.Manual:
-		return cmp.Or(strings.Join(u.CertificateObstacles(next), "; "), w.refusesAgent(ctx, t))
+		return cmp.Or(strings.Join(u.CertificateObstacles(unit.next), "; "), w.refusesAgent(ctx, t))
 	}
 	cert, key := u.Config.ServerPair()
 	server, _ := certs.New(certs.Files{CA: u.Config.CAFile, Cert: cert, Key: key}, nil) // the configuration has all files
