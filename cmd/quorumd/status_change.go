@@ -56,8 +56,9 @@ func (p pendingChanges) lines() (all []string) {
 // howToApply does not simply advise a change that the first member can have given up. The lock can be nil.
 func howToApply(lock *peer.Lock) string {
 	for _, r := range cmp.Or(lock, &peer.Lock{}).Restarts {
-		if r.State == model.RequestFailed && strings.HasPrefix(r.Error, string(model.ChangeUnsafe)) {
-			return "the last restart was refused on " + clean(r.Instance) + "; when you have corrected the cause, run: " + model.RestartCommand
+		// The cause can have ended, and no command has shown it if the agents have requested the restart.
+		if cause, refused := strings.CutPrefix(r.Error, string(model.ChangeUnsafe)+": "); refused && r.State == model.RequestFailed {
+			return "the last restart was refused on " + clean(r.Instance) + " (" + clean(cause) + "); when you have corrected the cause, run: " + model.RestartCommand
 		}
 		if r.State == model.RequestFailed {
 			return "the last restart has failed on " + clean(r.Instance) + ", so undo that change on all nodes; to apply a corrected one, run: " + model.RestartCommand
