@@ -393,13 +393,16 @@ size: bin/quorumd
 
 # The four runs (test/tools/ci). ONLY selects some parts. For example: make check ONLY=faults,e2e
 runner = $(GO) run ./test/tools/ci -run $@ -only '$(ONLY)'
+# Lets the timers of this shell, and of all that it starts, fire up to 2 ms late. The runtime of a busy Go program
+# sleeps for 20 microseconds at a time, and in a virtual machine, each of these interrupts is expensive.
+coarse_timers = echo 2000000 >/proc/self/timerslack_ns;
 ci:
 	@$(runner) -n
-	@programs=$$(test/tools/programs.sh gate) && PATH=$$programs:$$PATH $(runner)
+	@$(coarse_timers) programs=$$(test/tools/programs.sh gate) && PATH=$$programs:$$PATH $(runner)
 
 check:
 	@$(runner) -n
-	@programs=$$(test/tools/programs.sh) && PATH=$$programs:$$PATH $(runner)
+	@$(coarse_timers) programs=$$(test/tools/programs.sh) && PATH=$$programs:$$PATH $(runner)
 
 # Each of these parts installs its own programs.
 check-systems:

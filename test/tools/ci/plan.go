@@ -102,7 +102,7 @@ func checkPlan() plan {
 			{{name: "faults"}, {name: "upgrade"}, {name: "restores"}, {name: "tls-rounds"}},
 			{{name: "histories"}},   // two of its clusters count as one fleet
 			{{name: "arm64-check"}}, // emulated agents need several times the processor time
-			{{name: "e2e"}, {name: "demo"}, {name: "try-check"}, {name: "emulator-check"}},
+			{{name: "e2e", vars: []string{frugalHosts}}, {name: "demo"}, {name: "try-check"}, {name: "emulator-check"}},
 			{{name: "race"}, {name: "etcd-versions"}, histories,
 				{name: "test", target: "test-all", vars: []string{"PACKAGES=./agent/config ./agent/page", "RUN=^Test($(UNRACED))$$"}}},
 		},
