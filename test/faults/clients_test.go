@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/kit/slowdisk"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 )
@@ -208,12 +210,52 @@ func harmlessLoad(w *world) error {
 	err := fleetcheck.StaysTrue(w.ctx, 15*time.Second, w.noWarning)
 	stop()
 	must(err)
-	defer w.repeat(4, func(ctx context.Context, n int) {
+	var writes [4][]time.Duration
+	stop = w.repeat(len(writes), func(ctx context.Context, n int) {
+		began := time.Now()
 		_, _ = client.Put(ctx, fmt.Sprint(tenant, "busy/", n), "value")
+		writes[n] = append(writes[n], time.Since(began))
 		_, _ = client.Get(ctx, tenant+"bulk/1", clientv3.WithPrefix(), clientv3.WithLimit(100))
 		time.Sleep(20 * time.Millisecond)
-	})()
-	return fleetcheck.StaysTrue(w.ctx, 90*time.Second, w.noWarning)
+	})
+	err = fleetcheck.StaysTrue(w.ctx, 90*time.Second, w.noWarning)
+	stop()
+	return unlessReallySlow(err, writes[0])
+}
+
+// unlessReallySlow does not judge the warning EtcdSlow if the test's last writes confirm it. Other work on the machine
+// has then made a harmless load hurt.
+func unlessReallySlow(err error, writes []time.Duration) error {
+	const last = 100
+	if err == nil || len(writes) == 0 || !strings.Contains(err.Error(), model.WarnEtcdSlow) {
+		return err
+	}
+	recent := slices.Sorted(slices.Values(writes[max(0, len(writes)-last):]))
+	median := recent[len(recent)/2]
+	if err = fmt.Errorf("a typical write of the test takes %s: %w", median, err); median < model.SlowRequest {
+		return err
+	}
+	return result.As(result.NotJudged, err)
+}
+
+// TestJudgeOfFalseAlarms checks that only slow writes excuse a warning, and only EtcdSlow.
+func TestJudgeOfFalseAlarms(t *testing.T) {
+	fast, slow := slices.Repeat([]time.Duration{model.SlowRequest / 2}, 100), slices.Repeat([]time.Duration{2 * model.SlowRequest}, 100)
+	for name, tt := range map[string]struct {
+		warning string
+		writes  []time.Duration
+		want    result.Kind
+	}{
+		"slow writes":        {model.WarnEtcdSlow, slices.Concat(fast, fast, slow), result.NotJudged},
+		"fast writes":        {model.WarnEtcdSlow, fast, result.Wrong},
+		"slow only at first": {model.WarnEtcdSlow, slices.Concat(slow, slow, fast), result.Wrong},
+		"no write":           {model.WarnEtcdSlow, nil, result.Wrong},
+		"another warning":    {model.WarnNearQuota, slow, result.Wrong},
+	} {
+		if got := result.Of(unlessReallySlow(errors.New(tt.warning), tt.writes)); got != tt.want {
+			t.Errorf("%s: got %s, want %s", name, got, tt.want)
+		}
+	}
 }
 
 func largeReads(w *world) error {
