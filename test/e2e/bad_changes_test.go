@@ -72,7 +72,7 @@ func (l changeLab) awaitClients() {
 // expectStatus lets the test go on after a wrong text, so that it also shows whether etcd returns.
 func (l changeLab) expectStatus(pattern string) {
 	l.t.Helper()
-	if err := l.home.retry("quorumd status | tr -s '\\n ' ' ' | grep '" + pattern + "'"); err != nil {
+	if err := l.home.retry(statusMatches(pattern)); err != nil {
 		l.t.Error(err)
 	}
 	l.t.Log(l.home.run("quorumd status || true"))

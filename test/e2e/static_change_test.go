@@ -31,12 +31,18 @@ func (s *staticCluster) cutPower() {
 	}
 }
 
-// awaitFallback waits until the cluster serves, and all nodes name a change that has failed.
+// awaitFallback waits until the cluster serves, and all nodes name a change that has failed. If the first line
+// needs its room for the nodes' names, the count of the voters is in the line "details:".
 func (s *staticCluster) awaitFallback(change string) {
 	for _, m := range s.all {
-		m.await(fmt.Sprintf("quorumd status | tr -s '\\n ' ' ' | grep '^etcd OK: %d of .*etcd has failed with %s'", len(s.all), change))
+		m.await(statusMatches(fmt.Sprintf("^etcd OK: .*%d of %[1]d voter[a-z ]* healthy, but .*etcd has failed with %s", len(s.all), change)))
 	}
 	s.t.Log(s.all[0].run("quorumd status || true"))
+}
+
+// statusMatches returns a script that searches the status as one line. It prints the status, so that an error shows it.
+func statusMatches(pattern string) string {
+	return `status=$(quorumd status) || true; echo "$status"; echo "$status" | tr -s '\n ' ' ' | grep -q '` + pattern + "'"
 }
 
 // restartedSince counts the machines whose etcd has another run than in these fields of etcdRuns.
