@@ -93,6 +93,32 @@ func TestRequestNeedsLaterObservation(t *testing.T) {
 	}
 }
 
+// TestNoStepOnEarlierObservation checks that neither a restart nor a refusal rests on what the agent has read
+// before the request.
+func TestNoStepOnEarlierObservation(t *testing.T) {
+	for name, c := range map[string]struct {
+		always  bool
+		earlier model.Change
+	}{
+		"a plain restart":       {true, model.Change{}},
+		"a second change":       {false, model.Change{Pending: []string{"a setting"}}},
+		"a corrected bad start": {false, model.Change{Pending: []string{"a new program"}, Unusable: "no program"}},
+	} {
+		v := steady()
+		changeHealth(&v, func(h *model.Health) { h.Leader = 2 })
+		v.Lock.Value.Restarts = []model.RestartRequest{{Instance: "i-1", State: model.RequestOpen, Always: c.always, Revision: 5}}
+		v.Change = model.Observed(c.earlier, v.Now.Add(-time.Millisecond))
+		st, d := Next(withoutComparisons(), model.State{}, v)
+		if a := d.Verdicts[model.ConcernReboot].Action; a != nil || !d.TooOld[model.SourceChange] {
+			t.Errorf("%s: got the action %+v, want the agent to read the unit again", name, a)
+		}
+		v.Change = model.Observed(model.Change{Pending: []string{"a new program"}}, v.Now)
+		if _, d = Next(withoutComparisons(), st, v); d.Verdicts[model.ConcernReboot].Reason != model.AcquiringLock {
+			t.Errorf("%s, after a new observation: got %+v", name, d.Verdicts[model.ConcernReboot])
+		}
+	}
+}
+
 // TestCorrectionNeedsNewAgent corrects a failed setting only in quorumd.yaml. A restart of etcd would fail with it again.
 func TestCorrectionNeedsNewAgent(t *testing.T) {
 	v := steady()

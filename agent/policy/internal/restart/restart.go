@@ -115,12 +115,11 @@ func notDue(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	if why := p.CannotStartAgain(); !why.IsEmpty() {
 		return end(r, model.RequestFailed, why), true
 	}
-	c := p.View.Change.Value
-	isUnneeded := !r.Always && len(c.Pending) == 0
 	// The operator can have made or corrected the change just before the request.
-	if (isUnneeded || c.Failure != "" || c.TLS.Goal != 0) && !know.ReadSince(p, model.SourceChange, p.View.Change, p.State.Change.RequestSeen) {
+	if !know.ReadSince(p, model.SourceChange, p.View.Change, p.State.Change.RequestSeen) {
 		return readingUnit(p), true
 	}
+	c := p.View.Change.Value
 	if c.NewConfig {
 		return end(r, model.RequestFailed, warn.Describe(p.Config, problem.CorrectionUnread, FailureText(c))), true
 	}
