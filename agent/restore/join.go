@@ -38,14 +38,37 @@ func (r *Restore) checkRejoin(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.joins, err = r.clusterToJoin(data)
-	if r.Started = r.hasJoined(ctx); r.Started {
+	if err = r.findCluster(ctx, data, r.lookAround); r.Started {
 		return []string{"this node already belongs to the restored cluster"}, nil
 	}
 	if err != nil && r.found.Phase.Holds() {
 		err = fmt.Errorf("%w\nA restore is under way on this node. For its next step, run: quorumd status", err)
 	}
 	return []string{"this node can join cluster " + r.joins.String()}, err
+}
+
+// findCluster sets r.joins and r.Started. A member that is busy or has an election can miss a request. So
+// while a node of another cluster responds only in part, findCluster calls lookAgain, at most for electionTime.
+func (r *Restore) findCluster(ctx context.Context, data model.Data, lookAgain func(context.Context) error) (err error) {
+	isUnclear := func(o otherNode) bool {
+		cluster := cmp.Or(o.serves, o.cluster)
+		return cluster != 0 && cluster != data.Cluster && (o.serves == 0 || o.report == nil)
+	}
+	for until := time.Now().Add(electionTime); ; {
+		r.joins, err = r.clusterToJoin(data)
+		r.Started = r.hasJoined(ctx)
+		if _, unclear := r.seen.find(isUnclear); err == nil || r.Started || !unclear || time.Now().After(until) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(time.Second):
+		}
+		if err := lookAgain(ctx); err != nil {
+			return err
+		}
+	}
 }
 
 // hasJoined reports whether this node has taken its step for the only cluster that serves, and needs no other one.
