@@ -2,12 +2,15 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
@@ -179,6 +182,33 @@ func TestAuthRenewal(t *testing.T) {
 	m.StartExisting(m)
 	m.WaitHealthy()
 	awaitServing("after its restart")
+}
+
+// TestAuthOvertaken checks which refusals a call survives after its login. etcd returns ErrAuthOldRevision if
+// someone changes a user or a role while the call is under way.
+func TestAuthOvertaken(t *testing.T) {
+	t.Parallel()
+	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
+	enableAuth(t, m, "secret", map[string]string{"root": "root"}, "")
+	c := clientOf(t, m, []string{m.ClientURL}, withPassword(t, "root", "secret"))
+	noUser, overtaken := rpctypes.ErrUserEmpty, rpctypes.ErrAuthOldRevision
+	for name, each := range map[string]struct {
+		results []error // of the attempts
+		want    error
+	}{
+		"two changes of the users": {[]error{noUser, overtaken, overtaken, nil}, nil},
+		"endless changes":          {slices.Repeat([]error{overtaken}, 1+loginsPerCall), overtaken},
+		"the login does not help":  {[]error{noUser, noUser}, noUser},
+	} {
+		attempts := 0
+		err := c.callMember(t.Context(), m.ClientURL, c.timing.call, func(context.Context, *endpoint) error {
+			attempts++
+			return each.results[min(attempts, len(each.results))-1]
+		})
+		if !errors.Is(err, each.want) || attempts != len(each.results) {
+			t.Errorf("%s: got %v after %d attempts, want %v after %d", name, err, attempts, each.want, len(each.results))
+		}
+	}
 }
 
 // TestAuthRights uses an etcd user that can access only the agent's keys. This user must not be

@@ -129,8 +129,8 @@ func failFast(ctx context.Context, method string, req, reply any, cc *grpc.Clien
 
 func (e *endpoint) close() { _ = e.cl.Close() } // ignore the error, which means only that the client's own context was canceled
 
-// do calls f with a timeout. If etcd requires a login, do gets a new token and calls f a second
-// time. So f must be safe to repeat.
+// do calls f with a timeout. If etcd requires a login, do gets a new token and calls f again.
+// So f must be safe to repeat.
 func (e *endpoint) do(ctx context.Context, bound time.Duration, f func(context.Context, *endpoint) error) error {
 	bctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
@@ -142,10 +142,7 @@ func (e *endpoint) do(ctx context.Context, bound time.Duration, f func(context.C
 	switch {
 	case e.login == nil:
 	case e.login.needsToken(err):
-		e.login.forget(token)
-		if err = e.login.renew(bctx, token, e.cl); err == nil {
-			err = f(bctx, e)
-		}
+		err = e.login.repeat(bctx, token, e.cl, func() error { return f(bctx, e) })
 	case errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded:
 		e.login.replace(ctx, token, e.cl)
 	}

@@ -50,6 +50,25 @@ func (l *login) needsToken(err error) bool {
 		errors.Is(err, rpctypes.ErrAuthOldRevision)
 }
 
+// loginsPerCall limits the logins of one call.
+const loginsPerCall = 4
+
+// repeat logs in, and repeats a call that etcd has refused with the token used. It does so again if someone
+// has changed a user or a role in the meantime, as a script does several times in a row.
+func (l *login) repeat(ctx context.Context, used string, cl *clientv3.Client, call func() error) (err error) {
+	for range loginsPerCall {
+		l.forget(used)
+		if err = l.renew(ctx, used, cl); err != nil {
+			return err
+		}
+		used = l.current()
+		if err = call(); !errors.Is(err, rpctypes.ErrAuthOldRevision) {
+			break
+		}
+	}
+	return err
+}
+
 // renew gets a new token, unless another call has already got one. All callers wait for the same
 // login. If they time out, the login continues, so that the next call finds the token. A new login
 // for each call could overload etcd.
