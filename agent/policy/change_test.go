@@ -119,6 +119,22 @@ func TestNoStepOnEarlierObservation(t *testing.T) {
 	}
 }
 
+// TestRestartKeepsItsPlace lets a node wait for the lock until just before its next usual read of the unit.
+func TestRestartKeepsItsPlace(t *testing.T) {
+	v := steady()
+	changeHealth(&v, func(h *model.Health) { h.Leader = 2 })
+	v.Lock.Value.Holders = []model.Holder{{Instance: "i-3", Boot: "b", Reason: model.LockForChange, Phase: model.InProgress, Since: t0.Add(-time.Minute), Revision: 7}}
+	v.Lock.Value.Restarts = []model.RestartRequest{{Instance: "i-1", State: model.RequestOpen, Revision: 5}}
+	v.Change = model.Observed(model.Change{Pending: []string{"a setting"}}, v.Now.Add(-19*time.Second))
+	var st model.State
+	st.Change.Request, st.Change.RequestSeen = 5, v.Now.Add(-time.Minute)
+	_, d := Next(withoutComparisons(), st, v)
+	isQueued := slices.ContainsFunc(d.Tasks, func(task model.Task) bool { _, keeps := task.(model.KeepQueued); return keeps })
+	if ver := d.Verdicts[model.ConcernReboot]; ver.Reason != model.AwaitLock || !isQueued {
+		t.Errorf("got %+v and the tasks %v, want the node to stay in the queue", ver, d.Tasks)
+	}
+}
+
 // TestCorrectionNeedsNewAgent corrects a failed setting only in quorumd.yaml. A restart of etcd would fail with it again.
 func TestCorrectionNeedsNewAgent(t *testing.T) {
 	v := steady()

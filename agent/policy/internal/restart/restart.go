@@ -115,11 +115,15 @@ func notDue(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	if why := p.CannotStartAgain(); !why.IsEmpty() {
 		return end(r, model.RequestFailed, why), true
 	}
+	c, seen := p.View.Change.Value, p.State.Change.RequestSeen
 	// The operator can have made or corrected the change just before the request.
-	if !know.ReadSince(p, model.SourceChange, p.View.Change, p.State.Change.RequestSeen) {
+	predatesRequest := p.View.Change.At.Before(seen)
+	// An ordinary restart does not need a recent observation yet. It would leave the lock's queue for each read.
+	isUnneeded := !r.Always && len(c.Pending) == 0
+	needsRecent := isUnneeded || c.Failure != "" || c.TLS.Goal != 0
+	if (predatesRequest || needsRecent) && !know.ReadSince(p, model.SourceChange, p.View.Change, seen) {
 		return readingUnit(p), true
 	}
-	c := p.View.Change.Value
 	if c.NewConfig {
 		return end(r, model.RequestFailed, warn.Describe(p.Config, problem.CorrectionUnread, FailureText(c))), true
 	}
