@@ -55,7 +55,8 @@ var steps = []step{
 	{printed: ctl + "member list -w table", want: "unstarted"},
 	{printed: ctl + "member promote ID", want: `in sync with leader\s+FAILED`}, // etcd checks that after the permission
 	{printed: ctl + "member remove ID", want: "removed"},
-	{printed: ctl + "member remove", more: "ID", before: ctl + "member add NAME --peer-urls=URL --learner", want: "removed"},
+	// etcd derives a member's id from its URL and the current second, and refuses the id of a removed member.
+	{printed: ctl + "member remove", more: "ID", before: ctl + "member add NAME --peer-urls=OTHER --learner", want: "removed"},
 	{printed: ctl + "member update", more: "ID --peer-urls=URL", want: "updated"},
 }
 
@@ -103,7 +104,7 @@ func newNode(t *testing.T, o etcdproc.Options, login string) node {
 	o.ClientTLS = &etcdproc.ServerTLS{CertFile: cert, KeyFile: key, ClientCAFile: ca.File}
 	o.Args = append(o.Args, "--bcrypt-cost=4")
 	cluster := etcdproc.Start(t, []string{"a"}, o)
-	m, unused := cluster.Member("a"), cluster.Add("unused")
+	m, unused, other := cluster.Member("a"), cluster.Add("unused"), cluster.Add("other")
 	endpoint := fmt.Sprint("https://0.0.0.0:", forward(t, strings.TrimPrefix(m.ClientURL, "https://")))
 	quorumd, err := checkout.Build(t.Context(), "./cmd/quorumd", os.Stderr)
 	must(t, err)
@@ -116,7 +117,7 @@ func newNode(t *testing.T, o etcdproc.Options, login string) node {
 	return node{t: t, dir: dir,
 		env: []string{"PATH=" + filepath.Dir(quorumd) + ":" + dir + ":/usr/bin:/bin", "QUORUMD_CONFIG=" + filepath.Join(dir, "quorumd.yaml"), "NEWER=" + newer,
 			"HTTPS_PROXY=" + unused.PeerURL, "https_proxy=" + unused.PeerURL, "ETCDCTL_DIAL_TIMEOUT=30s", "ETCDCTL_COMMAND_TIMEOUT=30s"},
-		values: strings.NewReplacer("=URL", "="+unused.PeerURL, "URL", endpoint, "VALUE", "quorumd",
+		values: strings.NewReplacer("=URL", "="+unused.PeerURL, "OTHER", other.PeerURL, "URL", endpoint, "VALUE", "quorumd",
 			"ID", "$("+ctl+"member list | sort -k2 | tail -1 | cut -d, -f1)"), // the learner, if there is one
 	}
 }
