@@ -14,6 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/agent/sleep"
 	"github.com/quorumd/quorumd/lifecycle"
 )
 
@@ -48,7 +49,7 @@ func (r *Restore) checkRejoin(ctx context.Context) ([]string, error) {
 }
 
 // findCluster sets r.joins and r.Started. A member that is busy or has an election can miss a request. So
-// while a node of another cluster responds only in part, findCluster calls lookAgain, at most for electionTime.
+// while a node of another cluster responds only in part, findCluster calls lookAgain, until electionTime has passed.
 func (r *Restore) findCluster(ctx context.Context, data model.Data, lookAgain func(context.Context) error) (err error) {
 	isUnclear := func(o otherNode) bool {
 		cluster := cmp.Or(o.serves, o.cluster)
@@ -60,10 +61,8 @@ func (r *Restore) findCluster(ctx context.Context, data model.Data, lookAgain fu
 		if _, unclear := r.seen.find(isUnclear); err == nil || r.Started || !unclear || time.Now().After(until) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, time.Second) {
 			return ctx.Err()
-		case <-time.After(time.Second):
 		}
 		if err := lookAgain(ctx); err != nil {
 			return err

@@ -19,6 +19,7 @@ import (
 	"github.com/quorumd/quorumd/agent/reserve"
 	"github.com/quorumd/quorumd/agent/restore/internal/source"
 	"github.com/quorumd/quorumd/agent/shell"
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // Plan checks whether the snapshot can be restored on this node now.
@@ -239,10 +240,8 @@ func (r *Restore) checkLost(ctx context.Context) error {
 		case time.Now().After(until):
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, time.Second) {
 			return ctx.Err()
-		case <-time.After(time.Second):
 		}
 	}
 }
