@@ -57,6 +57,7 @@ func (l *lab) change(value string, output ...string) {
 		return
 	}
 	l.template.Store(&value)
+	seen := len(l.Cloud.Events())
 	_, err := l.Cloud.StartRefresh(processhosts.Group, fakeaws.RefreshConfig{})
 	l.must(err)
 	for _, h := range old {
@@ -68,6 +69,11 @@ func (l *lab) change(value string, output ...string) {
 			return nil
 		})
 	}
+	// The last old instance can end before its replacement has completed the launch hook.
+	l.until("the end of the refresh", func(ctx context.Context) error {
+		_, err := l.AwaitEvent(ctx, seen, fakeaws.RefreshEnded, "")
+		return err
+	})
 	l.must(l.CheckHooks(0, nil))
 }
 
