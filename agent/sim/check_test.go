@@ -96,6 +96,31 @@ func TestVerdictEndsWithItsAgent(t *testing.T) {
 	}
 }
 
+// TestLaterComparisonCounts lets one agent find a verdict and another one a dispute. The comparison that began first is
+// judged last, because it waits for reports.
+func TestLaterComparisonCounts(t *testing.T) {
+	t.Parallel()
+	verdict, dispute := Difference{Member: 1}, Difference{Member: 1, Other: 2}
+	for name, c := range map[string]struct {
+		slow, quick          Difference
+		knowsQuick, outvoted bool
+	}{
+		"the verdict waits":                        {verdict, dispute, false, false},
+		"the dispute waits":                        {dispute, verdict, false, true},
+		"the verdict waits, and knows the dispute": {verdict, dispute, true, true},
+	} {
+		c.quick.At, c.slow.At = 3*time.Second, 4*time.Second
+		var slow, quick evidence
+		if quick = quick.withOwn(evidence{c.quick}, 2*time.Second); c.knowsQuick {
+			slow = quick
+		}
+		slow = slow.withOwn(evidence{c.slow}, time.Second)
+		if a, b := slow.with(quick).outvoted(1), quick.with(slow).outvoted(1); a != c.outvoted || b != c.outvoted {
+			t.Errorf("%s: the member is outvoted for the two agents: got %t and %t, want %t", name, a, b, c.outvoted)
+		}
+	}
+}
+
 // TestDisputeStaysOpen checks for how long an operator may let member 1 rejoin while another node waits to join.
 func TestDisputeStaysOpen(t *testing.T) {
 	t.Parallel()

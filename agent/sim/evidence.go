@@ -18,8 +18,10 @@ type Difference struct {
 	Copy    Copy
 	// Other is a voter with other data, if no majority has decided. It is 0 if a majority had other data.
 	Other model.MemberID
-	// At is when the second result was delivered.
+	// At is when the agent judged the second result.
 	At time.Duration
+	// Order is higher for the newer of two differences.
+	Order time.Duration
 	// Reopened reports whether this is a dispute about a member that a majority has outvoted before, as a machine
 	// still remembers. It lasts whatever becomes of Other.
 	Reopened bool
@@ -31,11 +33,25 @@ type evidence []Difference
 // with returns the evidence together with further differences.
 func (e evidence) with(more evidence) evidence {
 	for _, d := range more {
-		if !slices.ContainsFunc(e, func(o Difference) bool { return o.Member == d.Member && o.At >= d.At }) {
+		if !slices.ContainsFunc(e, func(o Difference) bool { return o.Member == d.Member && o.Order >= d.Order }) {
 			e = append(slices.DeleteFunc(slices.Clone(e), func(o Difference) bool { return o.Member == d.Member }), d)
 		}
 	}
 	return e
+}
+
+// withOwn returns the evidence together with the result of the agent's own comparison. The result is newer than
+// all that the agent knows. Apart from that, it is as old as its comparison, however long it has waited for reports.
+func (e evidence) withOwn(result evidence, began time.Duration) evidence {
+	order := began
+	for _, d := range e {
+		order = max(order, d.Order+1)
+	}
+	result = slices.Clone(result)
+	for n := range result {
+		result[n].Order = order
+	}
+	return e.with(result)
 }
 
 // outvoted reports whether a majority had other data than a member.
@@ -165,7 +181,7 @@ func (a *agent) noteShown(c *comparison, v *model.View) {
 	counts := (c.Revision > in.lastRevision || alarm) && !c.hasFalseHash
 	confirmed, undecided := repeated && counts, len(equal) == 0 && c.differs() && !c.hasFalseHash
 	if undecided && counts {
-		in.received = in.received.with(c.reopened(in.lastUndecided))
+		in.received = in.received.withOwn(c.reopened(in.lastUndecided), c.began)
 	}
 	in.last, in.lastRevision, in.lastUndecided = slices.Clone(found), c.Revision, undecided
 	if c.hasFalseHash {
@@ -180,7 +196,7 @@ func (a *agent) noteShown(c *comparison, v *model.View) {
 			w.data.outvoted[d.Copy], w.data.outvotedAt[d.Member] = true, w.now
 		}
 	}
-	in.received = in.received.with(found)
+	in.received = in.received.withOwn(found, c.began)
 }
 
 // reopened returns a dispute for each member that was outvoted without the knowledge of this comparison's agent.
