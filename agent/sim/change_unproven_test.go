@@ -32,6 +32,23 @@ func duringTrial(f flaw, happens func(*world, *machine)) scene {
 
 var firstMemberIsLost = duringTrial(neverServes, func(_ *world, m *machine) { m.terminate() })
 
+// TestRetiredMachineStopsChange retires the first machine before it has proven a change. On static, only an operator
+// releases its slot.
+func TestRetiredMachineStopsChange(t *testing.T) {
+	t.Parallel()
+	s := duringTrial(refusesClients, func(w *world, m *machine) {
+		c := w.current()
+		w.retire(m)
+		w.wait(6 * time.Minute) // until all agents have the new list
+		w.removeUnlisted(c)
+		if w.wait(time.Minute); len(c.lock.holders) > 0 || !c.hasRequest(model.RequestFailed) {
+			t.Errorf("got the holders %v and the requests %v, want no holder and a failure", c.lock.holders, c.lock.restarts)
+		}
+	})
+	s.voters = 5
+	s.run(Options{Seed: 1, Static: true}).checkInvariants(t, 0)
+}
+
 // TestChangeWithoutResultStops checks that no second member gets a change that the first one has not proven.
 func TestChangeWithoutResultStops(t *testing.T) {
 	t.Parallel()
