@@ -137,10 +137,21 @@ func (w *world) restartAgentsSometimes() {
 // followChangeAdvice reads quorumd status every few minutes after the faults, and follows only the advice about a change.
 func (w *world) followChangeAdvice() {
 	if m := w.anyMachine(); m != nil && m.showsStatus() && w.current() != nil {
-		if s := m.readStatus(); s.Reason == model.ChangeFailed || s.Reason == model.ChangeUnsafe {
+		if s := m.readStatus(); s.Reason == model.ChangeFailed || s.Reason == model.ChangeUnsafe || w.logShowsChange(s) {
 			m.logf("advises (%s, on %q): %s. %s: %s", s.Reason, s.Node, s.Text(), s.Do, s.Command)
 			w.follow(m, s)
 		}
 	}
 	w.after(w.between(4*time.Minute, 8*time.Minute), w.followChangeAdvice)
+}
+
+// logShowsChange reports whether the advice leads to the log of an etcd that refuses its change, after another fault
+// has used up all fallbacks. Until then, the agent must name the change, or fall back.
+func (w *world) logShowsChange(s model.Summary) bool {
+	const allFallBacks = 3
+	m := w.machine(s.Node)
+	if kind, _ := commandOf(s); kind != model.CmdJournal || s.Reason != model.WarnEtcdFailing || m == nil {
+		return false
+	}
+	return m.change.running.flaw == exitsAtStart && m.change.fallBacks >= allFallBacks
 }

@@ -161,6 +161,27 @@ func TestRestoredMemberIsRepaired(t *testing.T) {
 	}
 }
 
+// TestFallBacksAreUsedUp breaks etcd during all three fallbacks. When that fault ends, the advice must lead to the change.
+func TestFallBacksAreUsedUp(t *testing.T) {
+	t.Parallel()
+	changeScene(func(w *world, all []*machine) {
+		m := all[1]
+		w.wait(10 * time.Minute) // until the agents have adopted the cluster
+		w.install(setting(exitsAtStart), m)
+		m.etcd.broken = true
+		m.exit("broken")
+		w.wait(40 * time.Minute)
+		m.etcd.broken = false
+		if w.wait(20 * time.Minute); m.change.fallBacks != 3 || m.etcd.running {
+			t.Fatalf("got %d fallbacks, want 3; etcd runs: %t", m.change.fallBacks, m.etcd.running)
+		}
+		w.followChangeAdvice()
+		if err := w.within(time.Minute, "the member serves", func() bool { return m.cluster().serves(m) }); err != nil {
+			t.Errorf("%v; the status says: %s", err, m.readStatus().Text())
+		}
+	}).run(Options{Seed: 1, Static: true}).checkInvariants(t, 0)
+}
+
 // TestFailingLearnerStaysVisible checks that the stop of a removed learner's etcd hides its failure only for a moment.
 func TestFailingLearnerStaysVisible(t *testing.T) {
 	t.Parallel()

@@ -245,6 +245,8 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 		m.touchLocal()
 	case model.ChangeFailed, model.ChangeUnsafe:
 		return w.followChange(s)
+	case model.WarnEtcdFailing:
+		return w.logShowsChange(s) && w.followChange(s)
 	case model.WrongEtcd:
 		w.repairUnits()
 	case model.ClusterTooSmall:
