@@ -41,6 +41,31 @@ func TestDefragStopsEtcd(t *testing.T) {
 	}
 }
 
+// TestDefragComparesFirst checks that only the configuration spares the comparison. Each other reason to keep etcd
+// running can end while the node waits for the compaction.
+func TestDefragComparesFirst(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*model.Config, *model.View)
+		want   model.Reason
+	}{
+		"etcd can stop":                 {func(*model.Config, *model.View) {}, model.ComparingData},
+		"systemd does not respond":      {func(_ *model.Config, v *model.View) { v.Unit = model.Fact[model.Unit]{Err: "no bus"} }, model.ComparingData},
+		"the data directory is unknown": {func(_ *model.Config, v *model.View) { v.Data.Value = model.Data{Empty: true} }, model.ComparingData},
+		"two voters":                    {smallCluster, model.ComparingData},
+		"defrag.online is true":         {func(cfg *model.Config, _ *model.View) { cfg.Defrag.Online = true }, model.Defragmenting},
+	} {
+		cfg, v := model.DefaultConfig(), halfEmpty()
+		v.Lock.Value.Holders = defragSlot(model.Reserved)
+		c.change(&cfg, &v)
+		var st model.State
+		st.DefragRequestedAt = t0
+		_, d := Next(cfg, st, v)
+		if got := d.Verdicts[model.ConcernReboot]; got.Reason != c.want {
+			t.Errorf("%s: got %s (%s), want %s", name, got.Reason, got.Detail, c.want)
+		}
+	}
+}
+
 // TestDefragReadsMembersAfterMark checks that etcd is not stopped on a member list from before the mark. A
 // node whose instance ends soon can have removed its member since, without the lock.
 func TestDefragReadsMembersAfterMark(t *testing.T) {

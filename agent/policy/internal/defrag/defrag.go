@@ -28,7 +28,8 @@ func Disruption(p *know.Pass) disrupt.Disruption {
 
 // prepare returns what to do before the defragmentation begins. It returns false if nothing is left.
 func prepare(p *know.Pass) (model.Verdict, bool) {
-	if whyOnline(p) == "" {
+	// Any other reason of whyOnline can end before the defragmentation begins.
+	if whyAlwaysOnline(p.Config) == "" {
 		if ver, due := verify.BeforeStop(p); due {
 			return ver, true
 		}

@@ -7,14 +7,24 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
+// whyAlwaysOnline returns why the configuration never lets the agent stop etcd for a defragmentation, or "".
+func whyAlwaysOnline(cfg model.Config) string {
+	switch {
+	case cfg.Platform.HasOwner:
+		return "another program owns etcd"
+	case cfg.Defrag.Online:
+		return "defrag.online is true"
+	}
+	return ""
+}
+
 // whyOnline returns why the agent must not stop etcd for a defragmentation, or "" if it can stop it.
 // The action checks the database file and etcd's unit.
 func whyOnline(p *know.Pass) string {
+	if why := whyAlwaysOnline(p.Config); why != "" {
+		return why
+	}
 	switch n := len(p.List.Voters()); {
-	case p.Config.Platform.HasOwner:
-		return "another program owns etcd"
-	case p.Config.Defrag.Online:
-		return "defrag.online is true"
 	case n-1 < model.Quorum(n):
 		return "the cluster has no quorum without this member"
 	case p.NoSpace():
