@@ -116,7 +116,7 @@ func awaitRecent(p *know.Pass, since time.Time) (model.Verdict, bool) {
 func awaitValid(p *know.Pass, v validity) (model.Verdict, bool) {
 	t := &p.State.Verify
 	if t.Unconfirmed.Lasting {
-		v.goodFor = waits.CompareAgain
+		v.goodFor = pauseInDoubt(p)
 	}
 	isLater := isFullSince(t.Own, v.since) && t.OwnRound > max(v.after, t.AlarmRound)
 	recent := t.Own.Covers(p.List) && isLater && !p.Reached(t.Own.Ended.Add(v.goodFor))
@@ -176,7 +176,7 @@ func nextDue(p *know.Pass, healthy []model.MemberID) (due time.Time, needed bool
 	case p.CorruptAlarm() && differenceIsSettled:
 		return after(recentFor), true // the alarm has its explanation, and can wait hours for an operator
 	case p.CorruptAlarm(), t.Unconfirmed.Findings != nil, differs && (missed || !last.Covers(p.List)):
-		return after(waits.CompareAgain), true
+		return after(pauseInDoubt(p)), true
 	case !t.MismatchSince.IsZero():
 		return model.LastOf(t.MismatchSince.Add(mismatchFor), after(waits.CompareAgain)), true
 	case every == 0:
@@ -186,6 +186,24 @@ func nextDue(p *know.Pass, healthy []model.MemberID) (due time.Time, needed bool
 		return after(min(every, max(recentFor, restFactor*last.Ended.Sub(last.Began)))), true
 	}
 	return after(every), true
+}
+
+// pauseInDoubt returns the pause after a comparison that has left a question open. In a full database, the next one
+// can confirm a difference only after a deletion or a compaction, for which an operator can need hours.
+func pauseInDoubt(p *know.Pass) time.Duration {
+	seen := p.State.Verify.Unconfirmed
+	awaitsOperator := seen.Lasting && p.NoSpace() && !p.CorruptAlarm()
+	if !awaitsOperator || !p.State.Verify.Newest.Covers(p.List) {
+		return waits.CompareAgain
+	}
+	voters, changed := p.CountVoters(p.Config.StaleAfter, func(m model.Member) bool {
+		h := p.View.Health[m.ID].Value
+		return h.Revision > seen.Revision || h.Compacted > max(seen.Compacted, 1) // without a compaction, the oldest revision is 1
+	})
+	if changed >= model.Quorum(voters) {
+		return waits.CompareAgain
+	}
+	return recentFor
 }
 
 // coversAlarm reports whether the newest comparison was of the current voters, during the alarm.

@@ -54,7 +54,7 @@ func addReport(p *know.Pass, r model.ComparisonReport) {
 }
 
 // maxRepeats limits the comparisons that follow each other at once. A difference that none of them
-// confirms is compared again after waits.CompareAgain.
+// confirms is compared again after pauseInDoubt.
 const maxRepeats = 3
 
 // addComparison adds the result of this agent's own comparison. If it shows a difference for the first
