@@ -121,6 +121,19 @@ func TestLaterComparisonCounts(t *testing.T) {
 	}
 }
 
+// TestDisputeHasTwoSides lets member 1 lack writes. Without a majority, that disputes member 2, too.
+func TestDisputeHasTwoSides(t *testing.T) {
+	t.Parallel()
+	for _, hasMajority := range []bool{false, true} {
+		c := comparison{a: &agent{w: new(world)}, copies: map[model.MemberID]Copy{1: {Flaw: 1, Lacks: 7}}}
+		c.Hashes = []model.MemberHash{{Member: 1, Behind: true}, {Member: 2, Hashed: true}, {Member: 3, Hashed: hasMajority}}
+		found, _ := c.shown(func(model.MemberID) bool { return true })
+		if !found.has(1) || found.outvoted(1) != hasMajority || found.has(2) == hasMajority {
+			t.Errorf("a majority has the writes: %t; got the differences %v", hasMajority, found)
+		}
+	}
+}
+
 // TestDisputeStaysOpen checks for how long an operator may let member 1 rejoin while another node waits to join.
 func TestDisputeStaysOpen(t *testing.T) {
 	t.Parallel()

@@ -113,7 +113,8 @@ func (c *comparison) shown(isWitness func(model.MemberID) bool) (found evidence,
 		for _, o := range c.Hashes {
 			theirs := c.copies[o.Member]
 			sameRangeHashed := h.Hashed && o.Hashed && h.Compacted == o.Compacted
-			switch comparable := h.Behind && o.Hashed || sameRangeHashed; {
+			oneIsBehind := h.Behind && o.Hashed || o.Behind && h.Hashed
+			switch comparable := oneIsBehind || sameRangeHashed; {
 			case !comparable:
 			case theirs == own:
 				same++
