@@ -182,6 +182,25 @@ func TestFallBacksAreUsedUp(t *testing.T) {
 	}).run(Options{Seed: 1, Static: true}).checkInvariants(t, 0)
 }
 
+// TestHiddenVersionHidesNoChange lets a learner fail with a bad setting, while its agent cannot read etcd's version.
+func TestHiddenVersionHidesNoChange(t *testing.T) {
+	t.Parallel()
+	changeScene(func(w *world, all []*machine) {
+		m := all[1]
+		w.etcds.secret = true
+		w.wait(10 * time.Minute) // until the agents have adopted the cluster
+		w.install(setting(exitsAtStart), m)
+		w.changeDisk(m, w.newDisk())
+		if w.wait(8 * time.Minute); m.readStatus().Reason != model.ChangeFailed {
+			t.Errorf("the status does not name the change: %s", m.readStatus().Text())
+		}
+		w.undoChanges()
+		if err := w.within(5*time.Minute, "the node joins", func() bool { return w.servesWith(3) }); err != nil {
+			t.Error(err)
+		}
+	}).run(Options{Seed: 1, Static: true}).checkInvariants(t, 0)
+}
+
 // TestFailingLearnerStaysVisible checks that the stop of a removed learner's etcd hides its failure only for a moment.
 func TestFailingLearnerStaysVisible(t *testing.T) {
 	t.Parallel()

@@ -97,13 +97,16 @@ func trackJoining(p *know.Pass) {
 }
 
 // trackFailing records since when etcd has failed to run as this node's learner. If the learner
-// makes progress, the time starts again.
+// makes progress, the time starts again. That time speaks against etcd's version, so it does not run while the
+// version is unknown, and a change that has never served explains the failures.
 func trackFailing(p *know.Pass, me model.Member) {
 	n := &p.State
 	if n.Learners[me.ID].Since.After(n.FailingSince) {
 		n.FailingSince = time.Time{}
 	}
-	n.FailingSince = know.TrackSince(n.FailingSince, p.Now, p.View.Unit.Value.Failing() || !n.FailingSince.IsZero())
+	hasFailed := p.View.Unit.Value.Failing() || !n.FailingSince.IsZero()
+	blamesChange := p.View.EtcdVersion.Value == "" && len(p.View.Change.Value.Unproven) > 0
+	n.FailingSince = know.TrackSince(n.FailingSince, p.Now, hasFailed && !blamesChange)
 }
 
 // cannotJoin reports whether this node cannot join for now. That is the case if
