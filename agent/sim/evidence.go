@@ -113,8 +113,9 @@ func (c *comparison) shown(isWitness func(model.MemberID) bool) (found evidence,
 		for _, o := range c.Hashes {
 			theirs := c.copies[o.Member]
 			sameRangeHashed := h.Hashed && o.Hashed && h.Compacted == o.Compacted
-			oneIsBehind := h.Behind && o.Hashed || o.Behind && h.Hashed
-			switch comparable := oneIsBehind || sameRangeHashed; {
+			isBehind := h.Behind && o.Hashed
+			isAhead := o.Behind && h.Hashed
+			switch comparable := isBehind || isAhead || sameRangeHashed; {
 			case !comparable:
 			case theirs == own:
 				same++
