@@ -154,7 +154,8 @@ func TestLogin(t *testing.T) {
 		fakesystemd.Session{Class: "user", Session: units.Session{ID: "5", User: "cron", Type: "unspecified", State: "active"}},
 		fakesystemd.Session{Class: "user", Session: units.Session{ID: "6", User: "ben", Type: "tty", State: "closing"}},
 		fakesystemd.Session{Class: "manager", Session: units.Session{ID: "7", User: "root", Type: "tty", State: "active"}})
-	got := s.until(t, "logged-in users", func(l model.Login) bool { return len(l.Users) > 0 })
+	// One read takes several calls, so it can have the old inhibitors and the new sessions.
+	got := s.until(t, "logged-in users and an inhibitor", func(l model.Login) bool { return len(l.Users) > 0 && len(l.Blocks) > 0 })
 	want := model.Login{Users: []string{"core (tty)", "ann (tty from 10.0.0.9)"}, Blocks: []string{"backup: a dump is running (pid 7)"}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("state of logind (-want +got):\n%s", diff)
