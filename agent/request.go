@@ -33,6 +33,7 @@ func (a *Agent) Submit(ctx context.Context, r model.Request) (model.AnswerReques
 func (a *Agent) submit(ctx context.Context, r model.Request, timeout time.Duration) (model.AnswerRequest, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	r.Arrived = a.now()
 	var id string
 	ch := make(chan model.AnswerRequest, 1)
 	a.facts.change(func(*model.View) {

@@ -41,6 +41,8 @@ type Request struct {
 	Discard bool
 	// Nonce is a random word, which the agent adds. On the platform static, it makes the new cluster's id unique.
 	Nonce string
+	// Arrived is when the agent got the request, by this machine's clock.
+	Arrived time.Time
 }
 
 // RequestKind is the kind of a request.

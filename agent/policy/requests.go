@@ -63,9 +63,9 @@ func handleRequest(p *know.Pass, r model.Request) model.Verdict {
 	case model.RequestVerify:
 		return verify.Request(p, r)
 	case model.RequestRejoin:
-		return verify.RequestRejoin(p, r)
+		return afterNewProbes(p, r, verify.RequestRejoin(p, r))
 	case model.RemoveNode:
-		return leave.RemoveNode(p, r)
+		return afterNewProbes(p, r, leave.RemoveNode(p, r))
 	case model.RequestDefragAll:
 		return defrag.RequestAll(p, r)
 	case model.RequestDefrag:
@@ -94,4 +94,15 @@ func handleRequest(p *know.Pass, r model.Request) model.Verdict {
 		return reboot.LockSlots(p, r)
 	}
 	return know.Refuse(r, model.RequestRefused, "unknown request "+string(r.Kind))
+}
+
+// afterNewProbes delays a refusal that is due to the health of other voters, until the agent has had the time to
+// probe them again. An operator often removes a member just after another one has joined or restarted, and the
+// last probe of an idle agent is then outdated. A failed probe has no time, so the rule cannot ask for its age.
+func afterNewProbes(p *know.Pass, r model.Request, ver model.Verdict) model.Verdict {
+	blamesHealth := ver.Reason == model.WouldLoseQuorum || ver.Reason == model.VotersUnhealthy
+	if blamesHealth && !p.Reached(r.Arrived.Add(p.Config.FreshWithin)) {
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "checking the other voters", Tasks: []model.Task{model.PollFast{}}}
+	}
+	return ver
 }
