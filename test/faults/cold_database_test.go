@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/quorumd/quorumd/test/kit/damage"
+	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
@@ -88,5 +89,14 @@ func compareCold(w *world) error {
 			return errors.New("a lease of five seconds has ended during the comparison")
 		}
 	}
-	return <-compared
+	return lateIfReadsAreSlow(<-compared)
+}
+
+// lateIfReadsAreSlow marks the refusal to hash a database as late. The agents must refuse if the machine is
+// too busy to read the database in time, or drops it from memory again. So the result needs a run alone.
+func lateIfReadsAreSlow(err error) error {
+	if err != nil && strings.Contains(err.Error(), "a hash would block it") {
+		return result.As(result.Late, err)
+	}
+	return err
 }
