@@ -42,8 +42,8 @@ func (l *lab) judge(ended []*command) {
 			err = errors.Join(err, l.checkVoterKept(c), l.checkClaim(c, quorumCanEnd))
 		}
 		if err != nil {
-			for _, n := range slices.Repeat(l.nodes, 2) { // so that the failure also names a second cluster
-				_, _ = l.writer.put(l.t.Context(), n)
+			for range 2 { // so that the failure also names a second cluster
+				l.writeEverywhere()
 			}
 			l.must(fmt.Errorf("%s has ended with %s, but: %w", c, c.cmd.ProcessState, err))
 		}
@@ -76,8 +76,12 @@ func (l *lab) checkStopped() (err error) {
 // checkVoterKept returns an error if a step other than the restore itself has taken the data from a voter.
 func (l *lab) checkVoterKept(c *command) error {
 	was := c.before.data
-	isKept := c.step == restore || !l.writer.isVoter(was) || c.node.data().Member == was.Member
-	return unless(isKept, "it has archived the voter %s of cluster %s, which no restore has replaced", was.Member, was.Cluster)
+	if c.step == restore || !l.writer.isVoter(was) || c.node.data().Member == was.Member {
+		return nil
+	}
+	// A command can be faster than the writer's first write to a restored cluster.
+	l.writeEverywhere()
+	return unless(l.writer.isReplaced(was.Cluster), "it has archived the voter %s of cluster %s, which no restore has replaced", was.Member, was.Cluster)
 }
 
 // checkClaim returns an error if what a command has reported is false. checkStopped does that for --stop.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/sleep"
@@ -57,11 +58,11 @@ func (w *writer) start(ctx context.Context, n *node, note func(*node, string, ..
 }
 
 // put writes a new key, and returns the cluster that has acknowledged it.
-func (w *writer) put(ctx context.Context, n *node) (model.ClusterID, error) {
+func (w *writer) put(ctx context.Context, n *node, opts ...grpc.CallOption) (model.ClusterID, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	key, began := fmt.Sprintf("%s%08d", keyPrefix, w.keys.Add(1)), time.Now()
-	resp, err := etcdserverpb.NewKVClient(n.conn).Put(ctx, &etcdserverpb.PutRequest{Key: []byte(key)})
+	resp, err := etcdserverpb.NewKVClient(n.conn).Put(ctx, &etcdserverpb.PutRequest{Key: []byte(key)}, opts...)
 	if err != nil {
 		return 0, err
 	}
@@ -108,6 +109,18 @@ func (w *writer) checkOneCluster() error {
 		}
 	}
 	return nil
+}
+
+// writeEverywhere tries one write on each node that runs etcd, so that the writer knows which clusters serve now.
+func (l *lab) writeEverywhere() {
+	var all sync.WaitGroup
+	for _, n := range l.nodes {
+		if n.etcdRuns() {
+			// Without the option, the write would fail in the pause between two attempts to connect.
+			all.Go(func() { _, _ = l.writer.put(l.t.Context(), n, grpc.WaitForReady(true)) })
+		}
+	}
+	all.Wait()
 }
 
 // checkWrite returns an error unless a node accepts a write within the limit.
