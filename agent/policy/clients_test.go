@@ -61,6 +61,11 @@ func TestTroubleFromClients(t *testing.T) {
 			s.clientsOf(slow, long, flood, all...)
 			s.thirdIs(know.KnowsLeader)
 		}, `^etcd on i-3, i-1 and i-2 is slow`, `quorumd top$`},
+		"two voters that fail come first": {func(s *scene) {
+			s.clientsOf(slow, long, flood, all...)
+			s.thirdIs(know.KnowsLeader)
+			changeHealth(&s.view, func(h *model.Health) { h.Serves = false }, 2)
+		}, `^etcd on i-2, i-3 and i-1 is slow`, `quorumd top$`},
 		"an unknown cause does not hide a voter that fails": {func(s *scene) {
 			s.clientsOf(slow, long, model.Loads{}, "i-2")
 			s.thirdIs(know.KnowsLeader)

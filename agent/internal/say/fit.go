@@ -10,6 +10,10 @@ import (
 // shortQuote is the length below which the rest of an error or a detail says nothing.
 const shortQuote = 30
 
+// firstNames is how many names of a list get room before any remark. A list begins with the voters that fail, and
+// a cluster of five survives two.
+const firstNames = 2
+
 // Fit returns the text with at most room characters. It leaves out whole parts, the later names of a list, and
 // words of an error or a detail. It never cuts a word or a name.
 func (t Text) Fit(room int) string {
@@ -21,8 +25,8 @@ func (t Text) Fit(room int) string {
 	l.rankByNodes()
 	l.leaveOut(filler)
 	for i, p := range l.pieces {
-		if len(p.names) > 2 && excess() > 0 {
-			l.pieces[i].words = p.counted()
+		if len(p.names) > firstNames && excess() > 0 {
+			l.pieces[i].words = p.countedAfter(firstNames)
 		}
 		if p.kind == node && p.names == nil && len(p.words) > room*2/3 && excess() > 0 { // it would displace the cause
 			l.pieces[i].words = p.unnamed()
@@ -113,11 +117,18 @@ func (p piece) isOrLists(name string) bool {
 	return p.kind == node && p.words == name || slices.Contains(p.names, Node(name))
 }
 
-func (p piece) counted() string {
-	if len(p.names) < 2 {
+func (p piece) counted() string { return p.countedAfter(1) }
+
+// countedAfter returns the first n names of a list, and the number of the others.
+func (p piece) countedAfter(n int) string {
+	if len(p.names) <= n {
 		return p.words
 	}
-	return fmt.Sprintf("%s and %d more", p.names[0].words, len(p.names)-1)
+	var kept []string
+	for _, name := range p.names[:n] {
+		kept = append(kept, name.words)
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(kept, ", "), len(p.names)-n)
 }
 
 func (p piece) unnamed() string {

@@ -1,6 +1,7 @@
 package say
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -97,6 +98,7 @@ func TestFit(t *testing.T) {
 		{fails("an I/O error"), 29, "n1 cannot start"},
 		{fails("open /" + strings.Repeat("ä", 300) + ": permission denied"), 66, "n1 cannot start (... permission denied)"},
 		{silent("n1", "n2", "n3", "n4"), 30, "no report from n1 and 3 more"},
+		{silent("n1", "n2", "n3", "n4", "n5"), 32, "no report from n1, n2 and 3 more"},
 		{silent(first, second), 70, "no report from " + first + " and 1 more"},
 		{silent(first, second), 40, "no report from 2 nodes"},
 		{off(strings.Repeat("x", 253)), 171, "a node is off"},
@@ -107,6 +109,20 @@ func TestFit(t *testing.T) {
 	} {
 		if got := c.text.Fit(c.room); got != c.want {
 			t.Errorf("%q in %d characters: got %q, want %q", c.text, c.room, got, c.want)
+		}
+	}
+}
+
+// TestFitKeepsTwoNames checks that a remark does not displace the second voter that fails.
+func TestFitKeepsTwoNames(t *testing.T) {
+	voters := []string{"i-00319dd3b9680d28a", "i-01a370885ca9b8600", "i-01d4f13a4c76e2658", "i-02aa5d1c0be3f7741", "i-03c9e07b5512d4a86"}
+	for _, size := range []int{3, 5} {
+		text := Phrase("<some voters are healthy<, so etcd can stop>: >etcd on {nodes} is slow[ (requests take {duration} or more)]: leases end").
+			With(Nodes(voters[:size]), Duration(time.Second))
+		for room := len(fmt.Sprintf("etcd on %s, %s and 1 more is slow: leases end", voters[0], voters[1])); room <= len(text.String()); room++ {
+			if got := text.Fit(room); len(got) > room || !strings.Contains(got, voters[0]+", "+voters[1]) {
+				t.Errorf("%d voters in %d characters: got %q, want the first two names", size, room, got)
+			}
 		}
 	}
 }
