@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -50,20 +49,6 @@ func oneProcessor(c *processhosts.Config) {
 // tenant begins each key of these clients. No port without TLS may show it.
 const tenant = "/tenant-x/"
 
-// repeat calls a function in n goroutines, again and again, until stop is called. A hurt etcd fails some calls.
-func (w *world) repeat(n int, call func(ctx context.Context, worker int)) (stop func()) {
-	ctx, cancel := context.WithCancel(w.ctx)
-	var all sync.WaitGroup
-	for worker := range n {
-		all.Go(func() {
-			for ctx.Err() == nil {
-				call(ctx, worker)
-			}
-		})
-	}
-	return func() { cancel(); all.Wait() }
-}
-
 // learnsUsual is how long an agent must see a calm etcd, so that a later load does not count as the usual one.
 const learnsUsual = 25 * time.Second
 
@@ -77,25 +62,6 @@ func (w *world) culprit() (*processhosts.Host, *clientv3.Client) {
 	followers, _ := w.followers()
 	h := w.Host(followers[len(followers)-1])
 	return h, get(w.Client(h.ClientURL()))
-}
-
-// slowWrites confirms from outside that a load hurts. It has its own connection, because a write would otherwise
-// only wait behind the load's responses. A write takes twice as long as an agent's read, and the rest is a margin.
-func (w *world) slowWrites(h *processhosts.Host) error {
-	client := get(w.Client(h.ClientURL()))
-	defer client.Close()
-	var took []time.Duration
-	for range 10 {
-		began := time.Now()
-		ctx, cancel := context.WithTimeout(w.ctx, time.Second)
-		_, _ = client.Put(ctx, tenant+"probe", "") // a write that fails is slow, too
-		cancel()
-		took = append(took, time.Since(began))
-	}
-	if slices.Min(took) < 4*model.SlowRequest {
-		return fmt.Errorf("writes take %v", took)
-	}
-	return nil
 }
 
 // awaitLines waits until the first two lines match a pattern on each node, and shows them.
@@ -264,27 +230,17 @@ func largeReads(w *world) error {
 	for n := range 100 {
 		get(client.Put(w.ctx, fmt.Sprint(tenant, "large/", n), strings.Repeat("x", 100<<10)))
 	}
-	var stops []func()
-	stop := func() {
-		for _, stop := range stops {
-			stop()
-		}
-	}
-	defer stop()
-	// A fast machine needs more readers. Each has a connection of its own, whose flow control would otherwise protect etcd.
-	addReader := func() {
+	// Each reader has a connection of its own, whose flow control would otherwise protect etcd.
+	addReader := func() func() {
 		reader := get(w.Client(h.ClientURL()))
 		stop := w.repeat(2, func(ctx context.Context, _ int) { _, _ = reader.Get(ctx, tenant+"large/", clientv3.WithPrefix()) })
-		stops = append(stops, func() { stop(); reader.Close() })
+		return func() { stop(); reader.Close() }
 	}
-	must(w.await("the load to slow the writes", func() error {
-		for range min(4, 48-len(stops)) {
-			addReader()
-		}
-		return w.slowWrites(h)
-	}))
+	readers := load{add: addReader, first: 4, step: 4, most: 48}
+	defer readers.stop()
+	must(w.raise(&readers, h))
 	w.blames(h, `clients read \d+ MB a second`)
-	stop()
+	readers.stop()
 	return w.awaitNothingToDo()
 }
 
@@ -362,13 +318,16 @@ func (w *world) warnsOfEndingLeases() {
 func floodOfWrites(w *world) error {
 	h, client := w.culprit()
 	defer client.Close()
-	stop := w.repeat(2000, func(ctx context.Context, n int) { _, _ = client.Put(ctx, fmt.Sprint(tenant, "flood/", n), "value") })
-	defer stop()
-	must(w.await("the load to slow the writes", func() error { return w.slowWrites(h) }))
+	addWriters := func() func() {
+		return w.repeat(500, func(ctx context.Context, n int) { _, _ = client.Put(ctx, fmt.Sprint(tenant, "flood/", n), "value") })
+	}
+	writers := load{add: addWriters, first: 4, step: 1, most: 32}
+	defer writers.stop()
+	must(w.raise(&writers, h))
 	if rows := w.blames(h, `clients write \d+ keys a second`).Data.Recent.Rows; len(rows) == 0 || !strings.HasPrefix(rows[0].Name, tenant+"flood/") {
 		return fmt.Errorf("quorumd top shows the recent writes %+v, want the flood first", rows)
 	}
-	stop()
+	writers.stop()
 	return w.awaitNothingToDo()
 }
 
