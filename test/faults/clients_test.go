@@ -230,15 +230,11 @@ func largeReads(w *world) error {
 	for n := range 100 {
 		get(client.Put(w.ctx, fmt.Sprint(tenant, "large/", n), strings.Repeat("x", 100<<10)))
 	}
-	// Each reader has a connection of its own, whose flow control would otherwise protect etcd.
-	addReader := func() func() {
-		reader := get(w.Client(h.ClientURL()))
-		stop := w.repeat(2, func(ctx context.Context, _ int) { _, _ = reader.Get(ctx, tenant+"large/", clientv3.WithPrefix()) })
-		return func() { stop(); reader.Close() }
-	}
-	readers := load{add: addReader, first: 4, step: 4, most: 48}
+	readers := load{host: h, size: 2, step: 4, most: 48, call: func(ctx context.Context, c *clientv3.Client, _ int) {
+		_, _ = c.Get(ctx, tenant+"large/", clientv3.WithPrefix())
+	}}
 	defer readers.stop()
-	must(w.raise(&readers, h))
+	must(w.raise(&readers))
 	w.blames(h, `clients read \d+ MB a second`)
 	readers.stop()
 	return w.awaitNothingToDo()
@@ -318,12 +314,11 @@ func (w *world) warnsOfEndingLeases() {
 func floodOfWrites(w *world) error {
 	h, client := w.culprit()
 	defer client.Close()
-	addWriters := func() func() {
-		return w.repeat(500, func(ctx context.Context, n int) { _, _ = client.Put(ctx, fmt.Sprint(tenant, "flood/", n), "value") })
-	}
-	writers := load{add: addWriters, first: 4, step: 1, most: 32}
+	writers := load{host: h, size: 250, step: 8, most: 128, call: func(ctx context.Context, c *clientv3.Client, n int) {
+		_, _ = c.Put(ctx, fmt.Sprint(tenant, "flood/", n), "value")
+	}}
 	defer writers.stop()
-	must(w.raise(&writers, h))
+	must(w.raise(&writers))
 	if rows := w.blames(h, `clients write \d+ keys a second`).Data.Recent.Rows; len(rows) == 0 || !strings.HasPrefix(rows[0].Name, tenant+"flood/") {
 		return fmt.Errorf("quorumd top shows the recent writes %+v, want the flood first", rows)
 	}

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 )
@@ -29,10 +31,11 @@ func (w *world) repeat(n int, call func(ctx context.Context, worker int)) (stop 
 
 // load consists of equal groups of clients. A fast machine needs more of them until etcd is slow.
 type load struct {
-	add func() (stop func()) // starts one group
-	// The load begins with first groups, and grows by step groups up to most.
-	first, step, most int
-	stops             []func()
+	host *processhosts.Host
+	call func(ctx context.Context, c *clientv3.Client, worker int)
+	// A group has size clients. The load grows by step groups, up to most.
+	size, step, most int
+	stops            []func()
 }
 
 func (l *load) stop() {
@@ -42,13 +45,16 @@ func (l *load) stop() {
 	l.stops = nil
 }
 
-// raise adds clients until the writes to a host are slow.
-func (w *world) raise(l *load, h *processhosts.Host) error {
+// raise adds clients until the writes to the load's host are slow. Each group has a connection of its own, whose
+// flow control would otherwise protect etcd.
+func (w *world) raise(l *load) error {
 	return w.await("the load to slow the writes", func() error {
-		for want := min(max(l.first, len(l.stops)+l.step), l.most); len(l.stops) < want; {
-			l.stops = append(l.stops, l.add())
+		for range min(l.step, l.most-len(l.stops)) {
+			client := get(w.Client(l.host.ClientURL()))
+			stop := w.repeat(l.size, func(ctx context.Context, worker int) { l.call(ctx, client, worker) })
+			l.stops = append(l.stops, func() { stop(); client.Close() })
 		}
-		return w.slowWrites(h)
+		return w.slowWrites(l.host)
 	})
 }
 
