@@ -33,7 +33,7 @@ func nextAfterCompaction(cfg model.Config, st model.State, v model.View) (model.
 // begins when the compaction or the time for it has ended.
 func TestDefragAwaitsCompaction(t *testing.T) {
 	locked := func(online bool) *fullNode {
-		n := &fullNode{cfg: model.DefaultConfig(), v: aboutToDefragment()}
+		n := &fullNode{cfg: withoutComparisons(), v: aboutToDefragment()}
 		n.cfg.Defrag.Online = online
 		return n
 	}

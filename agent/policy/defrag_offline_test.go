@@ -32,7 +32,7 @@ func TestDefragStopsEtcd(t *testing.T) {
 		"systemd does not report that etcd's unit runs":                    func(_ *model.Config, v *model.View) { v.Unit = model.Fact[model.Unit]{Err: "no bus"} },
 		"the member's data directory is unknown, and so is its free space": func(_ *model.Config, v *model.View) { v.Data.Value = model.Data{Empty: true} },
 	} {
-		cfg, v := model.DefaultConfig(), aboutToDefragment()
+		cfg, v := withoutComparisons(), aboutToDefragment()
 		change(&cfg, &v)
 		_, d := nextAfterCompaction(cfg, model.State{}, v)
 		if diff := cmp.Diff(model.Action(model.Defragment{ClientURL: "https://1:2379", Offline: why == "", Why: why}), d.Action); diff != "" {
@@ -66,6 +66,14 @@ func TestDefragComparesFirst(t *testing.T) {
 	}
 }
 
+// TestDefragComparesAfterMark checks that a slot in progress is no proof of a comparison of the current voters.
+func TestDefragComparesAfterMark(t *testing.T) {
+	_, d := nextAfterCompaction(model.DefaultConfig(), model.State{}, aboutToDefragment())
+	if got := d.Verdicts[model.ConcernReboot]; got.Reason != model.ComparingData || d.Action != nil {
+		t.Errorf("got %s and the action %v, want a comparison", got.Reason, d.Action)
+	}
+}
+
 // TestDefragReadsMembersAfterMark checks that etcd is not stopped on a member list from before the mark. A
 // node whose instance ends soon can have removed its member since, without the lock.
 func TestDefragReadsMembersAfterMark(t *testing.T) {
@@ -75,7 +83,7 @@ func TestDefragReadsMembersAfterMark(t *testing.T) {
 		if v.Lock.At, v.Members.At = t0, t0; !readAgain {
 			v.Members.At = t0.Add(-100 * time.Millisecond)
 		}
-		_, d := nextAfterCompaction(model.DefaultConfig(), model.State{}, v)
+		_, d := nextAfterCompaction(withoutComparisons(), model.State{}, v)
 		if _, stops := d.Action.(model.Defragment); stops != readAgain {
 			t.Errorf("members read after the mark: %t; got the verdict %+v", readAgain, d.Verdicts[model.ConcernReboot])
 		}
@@ -96,7 +104,7 @@ func TestGateOfOfflineDefrag(t *testing.T) {
 			v.Health[1], v.Lock.Value.Holders = own, nil
 		},
 	} {
-		cfg, v := model.DefaultConfig(), aboutToDefragment()
+		cfg, v := withoutComparisons(), aboutToDefragment()
 		change(&cfg, &v)
 		why := protectVoter(newPass(cfg, model.State{}, &v), model.Defragment{Offline: true}).String()
 		if (why == "") != (name == "") {

@@ -217,6 +217,11 @@ func lastCheck(p *know.Pass) (model.Verdict, bool) {
 	if u := p.View.Unit.Value; u.Active == "deactivating" || u.Queued() {
 		return model.Verdict{Reason: model.HealthUnknown, Detail: "systemd stops or restarts etcd"}, true
 	}
+	if whyAlwaysOnline(p.Config) == "" {
+		if ver, due := verify.AtStop(p); due {
+			return ver, true
+		}
+	}
 	return disrupt.NoOtherLeader(p)
 }
 

@@ -156,7 +156,8 @@ func ReleaseBecause(h model.Holder, cause model.Verdict) model.Verdict {
 // IsTransient reports whether a verdict only waits for a newer observation.
 func IsTransient(v model.Verdict) bool {
 	switch v.Reason {
-	case model.HealthUnknown, model.LogindUnavailable, model.AwaitLeader, model.MetadataUnavailable, model.GroupUnavailable, model.RebootSourceUnavailable:
+	case model.HealthUnknown, model.LogindUnavailable, model.AwaitLeader, model.MetadataUnavailable, model.GroupUnavailable, model.RebootSourceUnavailable,
+		model.ComparingData:
 		return true
 	}
 	return false

@@ -21,7 +21,7 @@ import (
 func RemoveNode(p *know.Pass, r model.Request) model.Verdict {
 	ver := removalStep(p, r)
 	isQueued := ver.Reason == model.AwaitLock && len(p.View.Lock.Value.Holders) == 0
-	soon := disrupt.IsTransient(ver) || slices.Contains([]model.Reason{model.LockUnavailable, model.ComparingData}, ver.Reason)
+	soon := disrupt.IsTransient(ver) || ver.Reason == model.LockUnavailable
 	if ver.Action == nil && !soon && !isQueued {
 		return know.Refuse(r, ver.Reason, ver.Detail)
 	}

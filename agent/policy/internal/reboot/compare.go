@@ -14,3 +14,11 @@ func compareFirst(p *know.Pass, h model.Holder) (model.Verdict, bool) {
 	ver.Tasks = append(ver.Tasks, disrupt.ScriptsBegun(p, h)...)
 	return ver, due
 }
+
+// compareForClient is like compareFirst, but a client that has the slot h already needs no new comparison of the same voters.
+func compareForClient(p *know.Pass, h model.Holder) (model.Verdict, bool) {
+	if inProgressInThisBoot(p, h) {
+		return verify.AtStop(p)
+	}
+	return compareFirst(p, h)
+}

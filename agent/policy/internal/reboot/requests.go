@@ -119,7 +119,7 @@ func AnswerClaim(p *know.Pass, r model.Request, ver model.Verdict) model.Verdict
 		return ver
 	case ver.Action != nil || ver.Reason == model.LockUnavailable || ver.Reason == model.PreRebootScripts:
 		return ver
-	case disrupt.IsTransient(ver), ver.Reason == model.ComparingData:
+	case disrupt.IsTransient(ver):
 		ver.Tasks = append(ver.Tasks, model.PollFast{})
 		return ver
 	case ver.Reason == model.AwaitLock:
@@ -203,10 +203,8 @@ func disruptForClient(p *know.Pass, a model.PendingClaim, r model.Request) disru
 		return ver, blocked
 	}
 	d.Prepare = func(h model.Holder) (model.Verdict, bool) {
-		if !inProgressInThisBoot(p, h) {
-			if ver, due := compareFirst(p, h); due {
-				return ver, true
-			}
+		if ver, due := compareForClient(p, h); due {
+			return ver, true
 		}
 		if a.Scripts && !disrupt.PreRebootScriptsRan(p, h) {
 			ver := runPreReboot(p, h)

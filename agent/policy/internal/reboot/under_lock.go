@@ -10,6 +10,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/restart"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 )
 
 // reservedInEarlierBoot reports whether the machine has rebooted before this node could use the slot h.
@@ -222,6 +223,9 @@ func lastCheck(p *know.Pass, w rebootCause) (model.Verdict, bool) {
 		return ver, true
 	}
 	if ver, blocked := restart.Blocker(p, p.Config.FreshWithin); blocked {
+		return ver, true
+	}
+	if ver, due := verify.AtStop(p); due {
 		return ver, true
 	}
 	return disrupt.NoOtherLeader(p)

@@ -220,5 +220,8 @@ func lastCheck(p *know.Pass) (model.Verdict, bool) {
 	if ver, blocked := blocker(p, p.Config.FreshWithin); blocked {
 		return ver, true
 	}
+	if ver, due := verify.AtStop(p); due {
+		return ver, true
+	}
 	return disrupt.NoOtherLeader(p)
 }

@@ -79,10 +79,19 @@ func BeforeLeave(p *know.Pass, since time.Time) (model.Verdict, bool) {
 // was down can get the leader's database, which must not spread a fault or overwrite the last right copy. The
 // comparison stays valid as long as a slot is kept, because a FleetLock client repeats its request only after minutes.
 func BeforeStop(p *know.Pass) (model.Verdict, bool) {
+	return awaitForStop(p, validity{after: p.State.Verify.SlotRound, goodFor: waits.ReservedKept})
+}
+
+// AtStop is the last check under a slot that is in progress. It returns a verdict until the current voters were
+// compared, because one can have joined since [BeforeStop]. Any age is enough, because a client can keep such a
+// slot for days.
+func AtStop(p *know.Pass) (model.Verdict, bool) { return awaitForStop(p, validity{}) }
+
+func awaitForStop(p *know.Pass, v validity) (model.Verdict, bool) {
 	if p.Config.Verify.Every == 0 || p.Config.Role == model.RoleWorker {
 		return model.Verdict{}, false
 	}
-	return awaitValid(p, validity{after: p.State.Verify.SlotRound, goodFor: waits.ReservedKept})
+	return awaitValid(p, v)
 }
 
 // KeepsCopy returns why the cluster still needs the data of this node's voter, whose instance is

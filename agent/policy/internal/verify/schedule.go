@@ -103,7 +103,7 @@ func isFullSince(r model.ComparisonReport, since time.Time) bool {
 type validity struct {
 	since   time.Time     // the earliest beginning
 	after   int           // the last round that does not count
-	goodFor time.Duration // the highest age
+	goodFor time.Duration // the highest age, or 0 for any age
 }
 
 // awaitRecent returns a verdict until this agent has compared the current voters after the given time, and recently.
@@ -119,7 +119,7 @@ func awaitValid(p *know.Pass, v validity) (model.Verdict, bool) {
 		v.goodFor = pauseInDoubt(p)
 	}
 	isLater := isFullSince(t.Own, v.since) && t.OwnRound > max(v.after, t.AlarmRound)
-	recent := t.Own.Covers(p.List) && isLater && !p.Reached(t.Own.Ended.Add(v.goodFor))
+	recent := t.Own.Covers(p.List) && isLater && (v.goodFor == 0 || !p.Reached(t.Own.Ended.Add(v.goodFor)))
 	if !canCompare(p) || recent && t.Repeats == 0 {
 		return model.Verdict{}, false
 	}
