@@ -45,3 +45,29 @@ func TestVoterJoinsBeforeReboot(t *testing.T) {
 		})
 	}
 }
+
+// TestTerminatingNodeRefusesClient lets a node terminate whose FleetLock client has the lock, and whose copy the
+// cluster needs. The repair needs that lock, so the node must release it after it has refused the client.
+func TestTerminatingNodeRefusesClient(t *testing.T) {
+	t.Parallel()
+	for name, alarm := range map[string]bool{"without an alarm": false, "with the alarm CORRUPT": true} {
+		t.Run(name, func(t *testing.T) {
+			w := scene{3, func(w *world) { withFleetLock(w); withRepair(w) }, func(w *world, all []*machine) {
+				wrong, holder := all[1].memberID(), all[2]
+				w.holdsSlotToReboot(t, holder)
+				all[1].damage(0)
+				if alarm {
+					w.current().checkData(false)
+				}
+				w.shrink(holder) // a replacement would make its copy unnecessary
+				if err := w.within(10*time.Minute, "the wrong voter is removed", func() bool {
+					_, listed := w.current().list.Find(wrong)
+					return !listed
+				}); err != nil {
+					t.Error(err)
+				}
+			}}.run(Options{})
+			report(t, w.result())
+		})
+	}
+}

@@ -85,11 +85,19 @@ func notTerminating(p *know.Pass) model.Verdict {
 // termination. The node originally acquired the slot for a reboot, and the machine might still
 // reboot. If the node can release the slot, the result is false.
 func keepForReboot(p *know.Pass, h model.Holder) (model.Verdict, bool) {
+	if h.Phase == model.InProgress && h.Client != "" {
+		return model.Verdict{Reason: model.AcquiringLock, Detail: "the lock returns to the FleetLock client", Action: model.AcquireLock{Claim: disrupt.Claim(p, model.LockForFleetLock, model.InProgress)}}, true
+	}
+	return mayReboot(p, h)
+}
+
+// mayReboot returns a verdict while the machine can still reboot under the slot h.
+func mayReboot(p *know.Pass, h model.Holder) (model.Verdict, bool) {
 	r, l := p.View.Outcomes[model.Reboot{}.Key()], p.View.Login
 	switch {
 	case h.Phase != model.InProgress:
 	case h.Client != "":
-		return model.Verdict{Reason: model.AcquiringLock, Detail: "the lock returns to the FleetLock client", Action: model.AcquireLock{Claim: disrupt.Claim(p, model.LockForFleetLock, model.InProgress)}}, true
+		return disrupt.ClientMayReboot(p)
 	case l.Known() && l.Value.ShuttingDown:
 		return model.Verdict{Reason: model.Rebooting}, true
 	case r.Done() && p.Now.Before(r.Succeeded.Add(know.RebootWithin)):

@@ -63,7 +63,8 @@ func (l *leaver) stayWithoutLock(why model.Verdict) model.Verdict {
 	if !held {
 		return why
 	}
-	if _, mayReboot := keepForReboot(l.Pass, h); mayReboot {
+	if ver, keeps := mayReboot(l.Pass, h); keeps {
+		why.Recheck = model.FirstOf(why.Recheck, ver.Recheck)
 		return why
 	}
 	if until := disrupt.RemovalPendingUntil(l.Pass, h); l.Now.Before(until) {

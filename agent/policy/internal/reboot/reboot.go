@@ -194,7 +194,7 @@ func scriptFailed(p *know.Pass) (model.Verdict, bool) {
 // backup job inhibits reboots. It returns false if logind would accept the reboot.
 func loginBlocker(p *know.Pass) (model.Verdict, bool) {
 	l := p.View.Login
-	if !know.IsFresh(p, model.SourceLogin, l, loginStale) {
+	if !know.IsFresh(p, model.SourceLogin, l, disrupt.LoginStale) {
 		return model.Verdict{Reason: model.LogindUnavailable, Detail: l.Err}, true
 	}
 	if len(l.Value.Blocks) > 0 {
@@ -202,10 +202,6 @@ func loginBlocker(p *know.Pass) (model.Verdict, bool) {
 	}
 	return model.Verdict{}, false
 }
-
-// loginStale is the maximum age of logind's state. The agent reads it every few seconds, and after
-// each D-Bus signal of logind.
-const loginStale = 30 * time.Second
 
 // windowBlocker returns a verdict if a reboot must wait for a reboot window. It returns false if
 // it need not wait.

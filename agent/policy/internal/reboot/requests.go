@@ -71,7 +71,11 @@ func PreReboot(p *know.Pass, r model.Request) model.Verdict {
 // operator. The agent accepts the request only after it has marked the lock as in progress. If the
 // agent refuses the request, a client that repeats it keeps its position in the queue.
 func RequestLock(p *know.Pass, r model.Request, a *model.PendingClaim) model.Verdict {
+	h, held := p.OwnLock()
 	if ver, terminating := p.InstanceTerminating(); terminating {
+		if h.Client != "" && h.Client == a.Client { // a node that cannot leave yet must not keep the slot for it
+			trackClientRequest(p, h.Revision)
+		}
 		return know.Refuse(r, ver.Reason, "the instance is terminating: "+ver.Detail)
 	}
 	if why, inUse := otherUser(p, *a); inUse {
@@ -87,7 +91,6 @@ func RequestLock(p *know.Pass, r model.Request, a *model.PendingClaim) model.Ver
 	} else if old := p.State.Pending; old != nil && old.Reason == model.LockForOperator {
 		p.State.Pending = nil // the operator's command no longer waits for the lock
 	}
-	h, held := p.OwnLock()
 	if a.Reason == model.LockForFleetLock {
 		trackClientRequest(p, h.Revision)
 	}

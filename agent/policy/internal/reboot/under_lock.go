@@ -203,7 +203,7 @@ func releaseWithoutReboot(p *know.Pass, h model.Holder, blocker model.Verdict) m
 		blocker.Recheck = model.FirstOf(blocker.Recheck, proof)
 		return blocker
 	}
-	if !know.IsFresh(p, model.SourceLogin, l, loginStale) || l.At.Before(proof) {
+	if !know.IsFresh(p, model.SourceLogin, l, disrupt.LoginStale) || l.At.Before(proof) {
 		p.ReadAgain(model.SourceLogin)
 		return model.Verdict{Reason: model.LogindUnavailable, Detail: l.Err}
 	}
