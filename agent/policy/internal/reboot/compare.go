@@ -15,7 +15,7 @@ func compareFirst(p *know.Pass, h model.Holder) (model.Verdict, bool) {
 	return ver, due
 }
 
-// compareForClient is like compareFirst, but a client that has the slot h already needs no new comparison of the same voters.
+// compareForClient is like compareFirst, but makes only the last check for a client that has the slot h already.
 func compareForClient(p *know.Pass, h model.Holder) (model.Verdict, bool) {
 	if inProgressInThisBoot(p, h) {
 		return verify.AtStop(p)

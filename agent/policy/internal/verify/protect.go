@@ -82,9 +82,9 @@ func BeforeStop(p *know.Pass) (model.Verdict, bool) {
 	return awaitForStop(p, validity{after: p.State.Verify.SlotRound, goodFor: waits.ReservedKept})
 }
 
-// AtStop is the last check under a slot that is in progress. It returns a verdict until the current voters were
-// compared, because one can have joined since [BeforeStop]. Any age is enough, because a client can keep such a
-// slot for days.
+// AtStop is the last check under a slot that is in progress. It returns a verdict until this agent's last comparison
+// is a full one of the current voters, because one can have joined since [BeforeStop]. Its age does not matter,
+// because a client can keep such a slot for days.
 func AtStop(p *know.Pass) (model.Verdict, bool) { return awaitForStop(p, validity{}) }
 
 func awaitForStop(p *know.Pass, v validity) (model.Verdict, bool) {
