@@ -135,12 +135,16 @@ func TestWrongStartSteps(t *testing.T) {
 	st, _ := next(model.State{}, model.StopEtcd{})
 	v.Unit.Value, v.Outcomes[model.StopEtcd{}.Key()] = stoppedUnit, model.Outcome{}.After(t0, t0.Add(1), nil)
 	next(st, saves("wrong etcd stopped", true))
-	next(model.State{}, model.RemoveMember{Member: 1, Cluster: 9, Instance: "i-1", Learner: true, Why: "wrong etcd"})
+	_, d := next(model.State{}, model.RemoveMember{Member: 1, Cluster: 9, Instance: "i-1", Learner: true, Why: "wrong etcd"})
+	if got := d.Verdicts[model.ConcernJoin].Detail; !strings.Contains(got, "as member 7 of cluster 8 instead of member 1 of cluster 9") {
+		t.Errorf("got the detail %q, want both ids", got)
+	}
 	v.Members.Value.Members, v.Data.Value = v.Members.Value.Members[1:], model.Data{Empty: true}
-	_, d := next(model.State{}, nil)
+	next(model.State{}, model.WriteRecord{Why: "member removed", Record: model.Record{Instance: "i-1", WrongStart: v.Record.WrongStart}})
+	_, d = next(model.State{}, nil)
 	if s := d.Summary; d.Verdicts[model.ConcernJoin].Reason != model.WrongEtcd || s.Command != "quorumd explain WrongEtcd" ||
-		!strings.Contains(s.Text(), "as member 7 of cluster 8 instead of member 1 of cluster 9") {
-		t.Errorf("got the reason %s and the summary %+v, want WrongEtcd with both ids", d.Verdicts[model.ConcernJoin].Reason, s)
+		!strings.Contains(s.Text(), "as member 7 of cluster 8 instead of its new member") {
+		t.Errorf("got the reason %s and the summary %+v, want WrongEtcd with the wrong ids", d.Verdicts[model.ConcernJoin].Reason, s)
 	}
 	diskShows(7, 8)(&v)
 	v.Unit = steady().Unit // an operator starts the wrong etcd to read its data

@@ -174,10 +174,21 @@ func afterWrongStart(p *know.Pass) model.Verdict {
 	case hasLearner && p.MayRemove(m.ID):
 		// No other node can join while the cluster has a learner.
 		ver.Action = p.Remove(m, p.View.Self.Instance, "wrong etcd")
+	case forgetsUnusedMember(p):
+		ver.Action = DeleteSavedMember(p, rec).Action
 	case !listed:
 		return waitOrAbandon(p, ver, model.Member{})
 	}
 	return ver
+}
+
+// forgetsUnusedMember reports whether the node saves the removal of a member that has never run. Otherwise it
+// would need a quorum to learn that again, and could not leave without one.
+func forgetsUnusedMember(p *know.Pass) bool {
+	rec := p.Record()
+	isUnused := rec.Member != 0 && !rec.EtcdStarted && wrongEtcdStopped(p)
+	canSave := p.View.Outcomes[model.WriteRecord{}.Key()].Failures < know.SaveAttempts
+	return isUnused && canSave && p.ListIsFresh() && p.WasRemoved(p.Expected())
 }
 
 // StopWrongEtcd returns the next step to stop a wrong etcd. Its action comes before the actions of

@@ -198,6 +198,9 @@ func (p *Pass) WrongStart() *model.WrongStart {
 
 // WrongStartText describes the wrong start for operators.
 func (p *Pass) WrongStartText() say.Text {
+	if p.Expected().IsZero() { // that member was removed
+		return say.Detailf("etcd on {this node} has started as %s instead of its new member", p.WrongStart().Identity())
+	}
 	return say.Detailf("etcd on {this node} has started as %s instead of %s", p.WrongStart().Identity(), p.Expected())
 }
 
@@ -221,5 +224,11 @@ func (p *Pass) CannotStartAgain() say.Text {
 func (p *Pass) isWrongData(disk model.Identity) bool {
 	w, rec := p.WrongStart(), p.Record()
 	isOfWrongFirstStart := w != nil && disk == w.Identity() && !rec.EtcdStarted
-	return isOfWrongFirstStart && (rec.Terminating != nil || p.WasRemoved(p.Expected()))
+	return isOfWrongFirstStart && (rec.Terminating != nil || rec.Member == 0 || p.WasRemoved(p.Expected()))
+}
+
+// HasOnlyWrongData reports whether etcd is down, and its directory has such data.
+func (p *Pass) HasOnlyWrongData() bool {
+	d := p.View.Data
+	return d.Known() && p.EtcdDown() && p.isWrongData(model.Identity{Member: d.Value.Member, Cluster: d.Value.Cluster})
 }

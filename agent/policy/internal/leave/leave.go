@@ -126,10 +126,10 @@ func (l *leaver) findMembership() {
 		l.findInList(neverMember)
 		return
 	}
-	// The member list cannot be read. If there is neither a saved member nor data, etcd has never run
-	// on this node, so the node can leave. If the cluster already has a learner for this node, the
-	// coordinator removes it.
-	l.notMember = neverMember && l.DirIsEmpty() && l.ForeignUnmounted() == ""
+	// The member list cannot be read. If there is neither a saved member nor data, except that of a wrong
+	// start, no member has run on this node, so the node can leave. If the cluster already has a learner for
+	// this node, the coordinator removes it.
+	l.notMember = neverMember && (l.DirIsEmpty() || l.HasOnlyWrongData()) && l.ForeignUnmounted() == ""
 }
 
 // findInList looks for this node's member in the current member list. If the node has had a member
