@@ -226,6 +226,27 @@ func TestClientOutsideItsWindow(t *testing.T) {
 	}
 }
 
+// TestNoPositionInOtherCluster checks a node that sees a holder of the lock, which is possibly not the lock of its
+// own cluster. A position in the queue would only block the nodes behind it.
+func TestNoPositionInOtherCluster(t *testing.T) {
+	for want, split := range map[model.Reason]func(*model.View){
+		model.NotVoter: func(v *model.View) {
+			v.Members.Value.Cluster, v.Members.Value.Members = 8, v.Members.Value.Members[1:]
+		},
+		model.TagConflict: func(v *model.View) {
+			v.Peers = map[model.InstanceID]model.Fact[model.Peer]{"i-3": {At: t0, Value: model.Peer{Instance: "i-3", Member: 3, ClusterName: "other"}}}
+		},
+	} {
+		v := updated()
+		v.Lock.Value.Holders = []model.Holder{{Instance: "i-3", Boot: "b", Member: 3, Reason: model.LockForReboot, Phase: model.InProgress, Revision: 5}}
+		split(&v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
+		if got := d.Verdicts[model.ConcernReboot]; got.Reason != want || hasTask[model.KeepQueued](d) {
+			t.Errorf("got %s (%s) and the tasks %v, want %s without KeepQueued", got.Reason, got.Detail, d.Tasks, want)
+		}
+	}
+}
+
 // TestPositionKeptDuringReboot checks a node that waits for the lock while another node reboots.
 // The waiting node must keep its position in the queue, although the other node's member is down.
 func TestPositionKeptDuringReboot(t *testing.T) {
