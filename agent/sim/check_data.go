@@ -225,7 +225,7 @@ func (c *Checker) removedOwnCopy(at time.Duration, e Applied, s *clusterSeen, m 
 		return len(right) >= majority(len(rest))
 	})
 	// On a disputed member, quorumd rejoin is how an operator chooses another copy.
-	givenUp := c.data.differed[m.ID] || e.RejoinRequested && e.Known.has(m.ID)
+	givenUp := c.data.differed[m.ID] || e.RejoinRequested && e.Known.involves(m.ID)
 	if !keepsMajority && !givenUp && m.Copy == (Copy{}) {
 		c.fail(at, RightCopyKept, "%s removes its voter %s, although the right data then has no majority, and it knows that", e.Instance, m.ID)
 	}

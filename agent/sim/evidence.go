@@ -75,6 +75,11 @@ func (e evidence) has(id model.MemberID) bool {
 	return slices.ContainsFunc(e, func(d Difference) bool { return d.Member == id })
 }
 
+// involves reports whether a member differs, or is the other side of a dispute.
+func (e evidence) involves(id model.MemberID) bool {
+	return e.has(id) || slices.ContainsFunc(e, func(d Difference) bool { return d.Other == id })
+}
+
 // informed is what one agent's process has been shown.
 type informed struct {
 	// received has all evidence that has arrived. decided is what had arrived at the last decision.

@@ -209,3 +209,23 @@ func TestKeptCopyStartsAgain(t *testing.T) {
 	}}.run(Options{Seed: 1})
 	w.checkInvariants(t, 0)
 }
+
+// TestOperatorChoosesWrongCopy lets an operator give up one of two equal wrong copies, and then the right one. The
+// dispute with the remaining copy lasts, so the checker must not blame the agent for that choice.
+func TestOperatorChoosesWrongCopy(t *testing.T) {
+	t.Parallel()
+	for first := range 2 {
+		w := scene{3, asInit, func(w *world, all []*machine) {
+			wrongLeaderSendsSnapshot.play(w, all)
+			w.wait(time.Minute)
+			for _, m := range []*machine{all[first], all[2]} {
+				id := m.memberID()
+				m.requestRejoin(nil)
+				if err := w.within(time.Minute, "the member is removed", func() bool { return w.current().find(id) == nil }); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}}.run(Options{})
+		report(t, w.result())
+	}
+}
