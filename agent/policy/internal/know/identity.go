@@ -226,9 +226,3 @@ func (p *Pass) isWrongData(disk model.Identity) bool {
 	isOfWrongFirstStart := w != nil && disk == w.Identity() && !rec.EtcdStarted
 	return isOfWrongFirstStart && (rec.Terminating != nil || rec.Member == 0 || p.WasRemoved(p.Expected()))
 }
-
-// HasOnlyWrongData reports whether etcd is down, and its directory has such data.
-func (p *Pass) HasOnlyWrongData() bool {
-	d := p.View.Data
-	return d.Known() && p.EtcdDown() && p.isWrongData(model.Identity{Member: d.Value.Member, Cluster: d.Value.Cluster})
-}

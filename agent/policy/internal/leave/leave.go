@@ -129,7 +129,14 @@ func (l *leaver) findMembership() {
 	// The member list cannot be read. If there is neither a saved member nor data, except that of a wrong
 	// start, no member has run on this node, so the node can leave. If the cluster already has a learner for
 	// this node, the coordinator removes it.
-	l.notMember = neverMember && (l.DirIsEmpty() || l.HasOnlyWrongData()) && l.ForeignUnmounted() == ""
+	l.notMember = neverMember && (l.DirIsEmpty() || l.hasOnlyWrongData()) && l.ForeignUnmounted() == ""
+}
+
+// hasOnlyWrongData reports whether etcd is down, and its directory has what a wrong first start has written.
+func (l *leaver) hasOnlyWrongData() bool {
+	w, d := l.WrongStart(), l.View.Data
+	isOfWrongStart := w != nil && d.Known() && w.Identity() == model.Identity{Member: d.Value.Member, Cluster: d.Value.Cluster}
+	return isOfWrongStart && !l.Record().EtcdStarted && l.EtcdDown()
 }
 
 // findInList looks for this node's member in the current member list. If the node has had a member
