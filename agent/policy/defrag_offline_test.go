@@ -104,7 +104,7 @@ func TestGateOfOfflineDefrag(t *testing.T) {
 			v.Health[1], v.Lock.Value.Holders = own, nil
 		},
 	} {
-		cfg, v := withoutComparisons(), aboutToDefragment()
+		cfg, v := model.DefaultConfig(), aboutToDefragment()
 		change(&cfg, &v)
 		why := protectVoter(newPass(cfg, model.State{}, &v), model.Defragment{Offline: true}).String()
 		if (why == "") != (name == "") {
