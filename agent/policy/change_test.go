@@ -215,3 +215,22 @@ func TestSlotOfChangeEnds(t *testing.T) {
 		}
 	}
 }
+
+// TestRestartComparesAfterMark checks that a slot in progress is no proof of a comparison of the current voters.
+func TestRestartComparesAfterMark(t *testing.T) {
+	v, marked := steady(), t0.Add(-time.Minute)
+	setLeader(&v, 2)
+	v.Change = model.Observed(model.Change{Pending: []string{"ETCD_X"}, Runs: true}, t0)
+	v.Lock.Value.Holders = []model.Holder{{Instance: "i-1", Boot: "b", Member: 1, Cluster: 9, Reason: model.LockForChange, Phase: model.InProgress, Since: marked, Revision: 7}}
+	v.Lock.Value.Restarts = []model.RestartRequest{{Instance: "i-1", State: model.RequestOpen, Revision: 5}}
+	v.Outcomes[model.MarkInProgress{}.Key()] = model.Outcome{Ended: marked, Succeeded: marked}
+
+	_, d := Next(withoutComparisons(), model.State{}, v)
+	if _, restarts := d.Action.(model.ApplyChange); !restarts {
+		t.Fatalf("without comparisons: got %+v, want a restart", d.Verdicts[model.ConcernReboot])
+	}
+	_, d = Next(model.DefaultConfig(), model.State{}, v)
+	if got := d.Verdicts[model.ConcernReboot]; got.Reason != model.ComparingData || d.Action != nil {
+		t.Errorf("got %s and the action %v, want a comparison", got.Reason, d.Action)
+	}
+}
