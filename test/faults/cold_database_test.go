@@ -24,7 +24,7 @@ var coldDatabaseSuite = suite{name: "a database that is not in memory", waits: t
 
 // onDisk keeps the files out of the temporary directory, which can be in memory. Only the scenario compares.
 func onDisk(c *processhosts.Config) {
-	c.Dir = get(os.MkdirTemp("/var/tmp", "quorumd-"))
+	c.TempDir = "/var/tmp"
 	c.AgentEnv = append(c.AgentEnv, "QUORUMD_VERIFY_EVERY=0")
 }
 
@@ -41,7 +41,6 @@ func evict(path string) error {
 }
 
 func compareCold(w *world) error {
-	defer os.RemoveAll(w.Dir())
 	client := get(w.Client(w.Endpoints()...))
 	defer client.Close()
 	value := strings.Repeat("x", 1_000_000)

@@ -19,6 +19,8 @@ type Config struct {
 	// Dir is the directory for all files. The path must be short, because the path of a Unix socket
 	// has a maximum length. Default: a new temporary directory, which Close removes.
 	Dir string
+	// TempDir is where the default of Dir is created. Default: [os.TempDir].
+	TempDir string
 	// Logs is the directory for <instance>.quorumd.log and <instance>.etcd.log. Default: a
 	// directory in Dir.
 	Logs string
@@ -103,7 +105,7 @@ func (c *Config) prepare() (ownsDir bool, err error) {
 		return false, errors.New("Config.Links and Config.Security.Peers cannot be combined, because etcd would compare the address of the proxy for Links with the certificate of the other member")
 	}
 	if c.Dir == "" {
-		if c.Dir, err = os.MkdirTemp("", "quorumd-"); err != nil {
+		if c.Dir, err = os.MkdirTemp(c.TempDir, "quorumd-"); err != nil {
 			return false, err
 		}
 		ownsDir = true
