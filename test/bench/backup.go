@@ -23,13 +23,13 @@ const backupBaseline = 6 * time.Second
 // takes during a backup with the writes before and after it, because the speed of the machine drifts.
 // With a limited rate, a larger database only makes each backup longer.
 func measureBackup(ctx context.Context, b *bench) (err error) {
-	f, remove, err := b.launchLarge(ctx, func(c *processhosts.Config) {
+	f, err := b.launchLarge(ctx, func(c *processhosts.Config) {
 		c.Backups, c.AgentEnv = true, append(c.AgentEnv, "QUORUMD_BACKUP_COMPRESS=true", "QUORUMD_BACKUP_EVERY=24h")
 	})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, remove()) }()
+	defer func() { err = errors.Join(err, f.Close()) }()
 	size := b.scaled(300e6)
 	if err := errors.Join(b.fillObjects(ctx, f, size), settle(ctx, f)); err != nil {
 		return err

@@ -7,7 +7,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -30,14 +29,14 @@ const (
 // measureDefrag defragments one member in each run, first with etcdctl, and then with its agent. One
 // client is connected to that member, and another one writes to the other members.
 func measureDefrag(ctx context.Context, b *bench) (err error) {
-	f, remove, err := b.launchLarge(ctx, func(c *processhosts.Config) {
+	f, err := b.launchLarge(ctx, func(c *processhosts.Config) {
 		// With so few entries for a member that returns, the leader would send its whole database.
 		c.EtcdEnv = slices.DeleteFunc(c.EtcdEnv, func(v string) bool { return strings.Contains(v, "CATCHUP_ENTRIES") })
 	})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, remove()) }()
+	defer func() { err = errors.Join(err, f.Close()) }()
 	b.say("defrag: writing %d MiB", b.mib)
 	if err := fill(ctx, f, b.mib); err != nil {
 		return err
@@ -69,23 +68,15 @@ func measureDefrag(ctx context.Context, b *bench) (err error) {
 
 // launchLarge launches three members for a database of 1 GiB. On EC2, each member has its own disk.
 // Here all members would share one, and the work of one member would delay the writes of the others.
-// So launchLarge keeps the data in memory. The caller must call remove.
-func (b *bench) launchLarge(ctx context.Context, change func(*processhosts.Config)) (f *processhosts.Fleet, remove func() error, err error) {
-	dir, err := os.MkdirTemp("/dev/shm", "quorumd-bench-")
-	if err != nil {
-		return nil, nil, err
-	}
-	f, err = b.launchAs(ctx, 3, func(c *processhosts.Config) {
-		c.Dir = dir
+// So launchLarge keeps the data in memory.
+func (b *bench) launchLarge(ctx context.Context, change func(*processhosts.Config)) (*processhosts.Fleet, error) {
+	return b.launchAs(ctx, 3, func(c *processhosts.Config) {
+		c.TempDir = memoryDir
 		// The large values must not stay in etcd's log, or the log would be as large as the database.
 		c.EtcdEnv = append(c.EtcdEnv, fmt.Sprintf("ETCD_QUOTA_BACKEND_BYTES=%d", 4*max(values, b.mib)*valueSize),
 			"ETCD_SNAPSHOT_COUNT=100", "ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES=50")
 		change(c)
 	})
-	if err != nil {
-		return nil, nil, errors.Join(err, os.RemoveAll(dir))
-	}
-	return f, func() error { return errors.Join(f.Close(), os.RemoveAll(dir)) }, nil
 }
 
 // fill writes n values to etcd. A second call replaces the values of the first call.

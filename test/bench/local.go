@@ -56,14 +56,14 @@ const (
 // measureLocalBackup lets the agents choose the moments of their snapshots. In each interval, it compares the writes
 // during any snapshot with the others.
 func measureLocalBackup(ctx context.Context, b *bench) (err error) {
-	f, remove, err := b.launchLarge(ctx, func(c *processhosts.Config) {
+	f, err := b.launchLarge(ctx, func(c *processhosts.Config) {
 		localStores(c)
 		c.AgentEnv = append(c.AgentEnv, "QUORUMD_BACKUP_EVERY="+localEvery.String())
 	})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, remove()) }()
+	defer func() { err = errors.Join(err, f.Close()) }()
 	if err := errors.Join(b.fillObjects(ctx, f, b.scaled(localSize)), settle(ctx, f)); err != nil {
 		return err
 	}

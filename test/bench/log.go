@@ -90,14 +90,9 @@ func (b *bench) withAndWithoutLog(ctx context.Context, members, logged int, chan
 		if i == logged {
 			every = "10s"
 		}
-		dir, err := os.MkdirTemp("/dev/shm", "quorumd-bench-")
-		if err != nil {
-			return err
-		}
-		defer os.RemoveAll(dir)
 		fleets[i], err = b.launchAs(ctx, members, func(c *processhosts.Config) {
 			change(c)
-			c.Dir, c.AgentEnv = dir, append(c.AgentEnv, "QUORUMD_BACKUP_EVERY=24h", "QUORUMD_BACKUP_LOG_EVERY="+every)
+			c.TempDir, c.AgentEnv = memoryDir, append(c.AgentEnv, "QUORUMD_BACKUP_EVERY=24h", "QUORUMD_BACKUP_LOG_EVERY="+every)
 			c.EtcdEnv = append(c.EtcdEnv, "ETCD_SNAPSHOT_COUNT=10000")
 		})
 		if err != nil {

@@ -261,6 +261,9 @@ func (b *bench) launchAs(ctx context.Context, size int, change func(*processhost
 	return f, nil
 }
 
+// memoryDir is a file system in memory, for data whose disk must not affect a measurement.
+const memoryDir = "/dev/shm"
+
 func settle(ctx context.Context, f *processhosts.Fleet) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*time.Minute, errors.New("timed out after 2 minutes"))
 	defer cancel()

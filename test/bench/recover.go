@@ -35,7 +35,7 @@ type recovery struct {
 // measureRecover measures the recovery after the loss of two of three instances, first with a small
 // database, then with a large one.
 func measureRecover(ctx context.Context, b *bench) (err error) {
-	f, remove, err := b.launchLarge(ctx, func(c *processhosts.Config) {
+	f, err := b.launchLarge(ctx, func(c *processhosts.Config) {
 		// Let the group detect terminated instances only after a minute. The start of their
 		// replacements would slow down the recovery on this machine.
 		c.Timing.HealthCheck = time.Minute
@@ -43,7 +43,7 @@ func measureRecover(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, remove()) }()
+	defer func() { err = errors.Join(err, f.Close()) }()
 	for _, mib := range []int{smallMiB, b.mib} {
 		b.say("recover: writing %d MiB", mib)
 		if err := fill(ctx, f, mib); err != nil {

@@ -27,11 +27,11 @@ const topMemory = 200
 
 // measureTop runs quorumd top on the leader of a cluster with 1 GB, while a client writes and renews a short lease.
 func measureTop(ctx context.Context, b *bench) (err error) {
-	f, remove, err := b.launchLarge(ctx, func(*processhosts.Config) {})
+	f, err := b.launchLarge(ctx, func(*processhosts.Config) {})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, remove()) }()
+	defer func() { err = errors.Join(err, f.Close()) }()
 	size := b.scaled(1e9)
 	if err := errors.Join(b.fillObjects(ctx, f, size), settle(ctx, f)); err != nil {
 		return err
@@ -95,7 +95,7 @@ func leasesLostDuring(ctx context.Context, client *clientv3.Client, work func() 
 // measureTopFiles runs quorumd top for two files, of which one has ten times the data. The runs take turns, because
 // the speed of the machine drifts.
 func measureTopFiles(ctx context.Context, b *bench) (err error) {
-	dir, err := os.MkdirTemp("/dev/shm", "quorumd-bench-")
+	dir, err := os.MkdirTemp(memoryDir, "quorumd-bench-")
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -29,13 +28,8 @@ func measureUndelete(ctx context.Context, b *bench) error {
 
 // withLog calls use with a fleet that has its data in memory, and has begun to upload its log.
 func (b *bench) withLog(ctx context.Context, size int, use func(*processhosts.Fleet) error) error {
-	dir, err := os.MkdirTemp("/dev/shm", "quorumd-bench-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
 	f, err := b.launchAs(ctx, size, func(c *processhosts.Config) {
-		c.Dir, c.Backups, c.AgentEnv = dir, true, append(c.AgentEnv, "QUORUMD_BACKUP_EVERY=24h", "QUORUMD_BACKUP_LOG_EVERY=10s")
+		c.TempDir, c.Backups, c.AgentEnv = memoryDir, true, append(c.AgentEnv, "QUORUMD_BACKUP_EVERY=24h", "QUORUMD_BACKUP_LOG_EVERY=10s")
 	})
 	if err != nil {
 		return err

@@ -27,13 +27,13 @@ const routineEvery = 30 * time.Second
 // writesDuringVerify measures the longest write during comparisons of 1 GB. Writes wait while a member hashes,
 // and a client that waits makes few of them, so a median would hide that.
 func (b *bench) writesDuringVerify(ctx context.Context) (err error) {
-	f, remove, err := b.launchLarge(ctx, func(c *processhosts.Config) {
+	f, err := b.launchLarge(ctx, func(c *processhosts.Config) {
 		c.AgentEnv = append(c.AgentEnv, fmt.Sprint("QUORUMD_VERIFY_EVERY=", routineEvery))
 	})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, remove()) }()
+	defer func() { err = errors.Join(err, f.Close()) }()
 	size := b.scaled(1e9)
 	if err := errors.Join(b.fillObjects(ctx, f, size), settle(ctx, f)); err != nil {
 		return err
