@@ -30,6 +30,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/status/eventsync"
 	"github.com/quorumd/quorumd/agent/tls/cachange"
+	"github.com/quorumd/quorumd/agent/tls/certs"
 	"github.com/quorumd/quorumd/agent/tls/issuer"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
@@ -131,11 +132,12 @@ func (n *node) run(ctx context.Context) error {
 		l.Since = time.Now() // the clock was set back after the termination notice was saved
 	}
 	n.checkFiles()
-	if err := n.keepClosed(); err != nil {
-		return err
-	}
+	n.keepClosed()
 	if n.certs, err = member.NewCertSets(n.cfg.Etcd, n.log); err != nil {
 		return err
+	}
+	if n.cfg.Etcd.AllowsPlainText() && n.store.IsClosed() { // until the member's first round
+		n.certs.SetUse(certs.Always)
 	}
 	if n.cfg.Certificates.CA != "" && n.certs.Peer != nil { // other agents can connect before the first issue
 		n.certs.Peer.ExpectIssue()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/api/peer"
@@ -19,29 +20,28 @@ import (
 	"github.com/quorumd/quorumd/units/launch"
 )
 
-// keepClosed applies the saved stage before the agent opens a port. Only an operator's etcd.tls ends that stage, and
-// not one that a rollback has brought back.
-func (n *node) keepClosed() error {
+// keepClosed applies the saved stage before the agent opens a port. An etcd.tls that a rollback has brought back does not count.
+func (n *node) keepClosed() {
 	e := &n.cfg.Etcd
-	switch isOutdated := n.files != nil && n.files.Last().IsOutdated(n.configFile); {
-	case !n.store.IsClosed():
-		// An earlier release has not saved the stage, but the start that has last served.
-		if e.TLS == config.TLSRequired && !e.HasOwner() && hasServedClosed(n.store.LoadStarts().Served) {
-			_ = n.store.SaveClosed(e.Unit) // the observer of etcd's unit tries again, and logs the error
-		}
-	case !e.AllowsPlainText():
-	case !isOutdated:
-		n.log.Info("etcd may accept plain text again", "etcd.tls", e.TLS)
-		return n.store.Reopen()
-	case e.PeerCAFile != "":
+	isOutdated := n.files != nil && n.files.Last().IsOutdated(n.configFile)
+	if e.HasOwner() || e.AllowsPlainText() && !isOutdated {
+		return
+	}
+	// An earlier release has not saved the stage, but the start that has last served.
+	if !n.store.IsClosed() && hasServedClosed(n.store.LoadStarts().Served) {
+		_ = n.store.SaveClosed(e.Unit) // the observer of etcd's unit tries again, and logs the error
+	}
+	if n.store.IsClosed() && e.AllowsPlainText() && e.PeerCAFile != "" {
 		e.TLS = config.TLSRequired
 	}
-	return nil
 }
 
-// hasServedClosed is false for a start with files, because these can override its variables.
+// hasServedClosed is false for a start with files or with a plain URL in its command, because these can add a listener.
 func hasServedClosed(l *record.Launch) bool {
-	return l != nil && len(l.Files) == 0 && etcdunit.StageOf(l.Variables) == model.TLSOnly && l.Variables["ETCD_LISTEN_CLIENT_HTTP_URLS"] == ""
+	if l == nil || len(l.Files) > 0 || strings.Contains(fmt.Sprint(l.Commands), "http://") {
+		return false
+	}
+	return etcdunit.StageOf(l.Variables) == model.TLSOnly && l.Variables["ETCD_LISTEN_CLIENT_HTTP_URLS"] == ""
 }
 
 // agentsServer returns the server for the other agents. It shows nothing if an old configuration has taken the certificates away.

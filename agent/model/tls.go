@@ -70,7 +70,7 @@ type TLSState struct {
 	Reaches   []string
 	Unreached string
 
-	// Closed reports whether the member has once refused plain text. Only another value of etcd.tls ends that. The
+	// Closed reports whether the member has once served with TLS only, and no round can end that now. The
 	// remaining fields are set only for such a member.
 	Closed bool
 	// Open reports whether its etcd runs with a plain listener anyway.

@@ -31,7 +31,9 @@ import (
 //     slot only while the other voters are healthy, see package lock. A reboot can use any slot. A
 //     defragmentation and a restart need a slot of their own kind, but a hung etcd can also be restarted
 //     under the slot that its node has kept during a reboot.
-//   - It does not work with a change or has lost its TLS, and is part of no quorum, or the other voters keep one (restart.WhyKeepRunning).
+//   - It does not work with a change, and is part of no quorum, or the other voters keep one (restart.WhyKeepRunning).
+//   - It is closed, but runs with plain text (restart.MustClose). This stop needs no lock, and can cost the quorum, as
+//     the guard's refusal of that start would have.
 //   - A majority of the agents publishes the plan to restart etcd (needsPlan).
 //   - This node has saved a recovery. It does that only after a proof that the quorum is permanently lost,
 //     see package recovery (stopForbidden).
@@ -87,10 +89,10 @@ func protectVoter(p *know.Pass, a model.Action) say.Text {
 // stopForbidden returns why etcd must not be stopped now.
 func stopForbidden(p *know.Pass, a model.StopEtcd) say.Text {
 	switch {
+	case a.Pause && restart.MustClose(p):
+		return say.Text{}
 	case a.Pause && !p.CannotStartAgain().IsEmpty():
 		return p.CannotStartAgain()
-	case a.Pause && restart.MustClose(p):
-		return restart.WhyKeepRunning(p, p.Config.FreshWithin)
 	case a.Pause:
 		return needsPlan(p, election.OwnAttempt(p))
 	case join.MayStopWrongEtcd(p), p.IsFencedOff(p.ID.Cluster):

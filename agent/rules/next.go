@@ -30,7 +30,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	p := NewPass(cfg, st, &v)
 	d := model.Decision{Verdicts: make(map[model.Concern]model.Verdict, 7), Coordinator: p.Coordinator}
 	var blocked []model.Concern
-	urgent, _ := passGate(p, join.StopWrongEtcd(p))
+	urgent := urgentConcern(p)
 	for _, c := range [...]struct {
 		name     model.Concern
 		evaluate func(*know.Pass) model.Verdict
@@ -46,8 +46,8 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 		ver := c.evaluate(p)
 		d.Recheck = model.FirstOf(d.Recheck, ver.Recheck)
 		waits := slices.Contains(blocked, c.name)
-		if urgent.Action != nil { // join returns this action
-			waits = c.name != model.ConcernJoin
+		if urgent != "" {
+			waits = c.name != urgent
 		}
 		if waits && ver.Action != nil {
 			ver.Action, ver.Reason = nil, model.Blocked
@@ -114,6 +114,18 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	}
 	d.Recheck = model.FirstOf(d.Recheck, p.Recheck)
 	return p.State, d
+}
+
+// urgentConcern returns the concern that stops an etcd which no client may reach, or "". All others wait for it.
+func urgentConcern(p *know.Pass) model.Concern {
+	if stop, _ := passGate(p, join.StopWrongEtcd(p)); stop.Action != nil {
+		return model.ConcernJoin
+	}
+	closing, _ := restart.Close(p)
+	if stop, _ := passGate(p, closing); stop.Action != nil {
+		return model.ConcernReboot
+	}
+	return ""
 }
 
 // NewPass finds out what follows from the facts, before any concern decides. Each package of rules tracks its

@@ -67,7 +67,9 @@ func (m *machine) effectLocal(act model.Action, applied func()) error {
 	case model.StartEtcd:
 		applied()
 		m.w.backups.withdrawFinal(m.disk.data.cluster)
-		m.startNewMember(act)
+		if m.startNewMember(act); !m.closeUnit() {
+			return errRefused
+		}
 		m.disk.allowed, m.disk.initial = true, act.Initial
 		if m.etcd.unit.Stopped() || m.etcd.unit.Down() {
 			m.wrong.starting = m.ignoresSettings()

@@ -161,6 +161,7 @@ func (m *machine) awaitProof() {
 		default:
 			c.served, c.fallBacks = c.running, 0
 			c.proven = c.proven || c.served == c.applied
+			m.noteClosed()
 			m.touchChange()
 		}
 	})

@@ -91,10 +91,11 @@ func (c *Checker) allowsDisruption(e Applied) bool {
 }
 
 // stopped checks that an agent stops the etcd of a voter only to force an election, to recover a
-// lost quorum, or to make the final backup.
+// lost quorum, to make the final backup, or to end the plain text of a closed member.
 func (c *Checker) stopped(at time.Duration, e Applied, a model.StopEtcd) {
 	m, ok := c.memberOn(e)
 	switch {
+	case a.Pause && e.Open:
 	case a.Pause:
 		c.restartedTogether(at, e)
 	case !ok || m.Learner || e.WrongEtcd:

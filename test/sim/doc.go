@@ -67,6 +67,7 @@
 // command's real rule for whether the old cluster can return (static_restore.go).
 //
 // With Options.TLS, an operator turns TLS on and off, and also skips, cancels, repeats and undoes steps (tls_operator.go).
+// Only the scenes of tls_closed_test.go give a closed member an old unit.
 //
 // With Options.Owner, another program starts etcd on these machines, and changes its members (owner.go).
 //

@@ -52,6 +52,8 @@ type Applied struct {
 	RefusedClients bool
 	// OnTrial reports whether the machine's etcd was down when the agent decided, or ran with a change that had yet to prove itself.
 	OnTrial bool
+	// Open reports whether the machine's member is closed, but runs with plain text.
+	Open bool
 	// LosesData reports whether the data ends with the instance, although no operator has given it up.
 	LosesData bool
 	// Launching reports whether the instance waits for its launch hook.

@@ -206,6 +206,7 @@ func (m *machine) runEtcd() {
 	m.setUnit("active", "running")
 	m.change.failures = 0
 	m.awaitCalmRun()
+	m.checkStaysClosed()
 	m.w.logf(m.id, "etcd runs as %s of %s", m.disk.data.member, c.id)
 	m.w.touchEtcd()
 	c.settle()

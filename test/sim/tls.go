@@ -27,6 +27,8 @@ type tlsNode struct {
 	configured, goal model.TLSStage
 	// isStrict reports whether the agent refuses plain text.
 	isStrict bool
+	// closed is set from when the member has served with TLS only, until the operator gives the machine another goal.
+	closed bool
 }
 
 func startAt(stage model.TLSStage, f flaw) start {
@@ -41,6 +43,7 @@ func (m *machine) launchWithoutTLS() {
 
 func (m *machine) setStage(stage model.TLSStage) {
 	s := startAt(stage, works)
+	m.tls.closed = m.tls.closed && stage == model.TLSOnly
 	m.change.first, m.change.next, m.change.running, m.change.served = s, s, s, s
 }
 
@@ -62,6 +65,25 @@ func (m *machine) startNewMember(act model.StartEtcd) {
 	default:
 		m.setStage(m.tls.goal.ForNewMember(act.Initial[i].PeerURL, act.Initial))
 	}
+}
+
+// noteClosed follows a start that has served.
+func (m *machine) noteClosed() {
+	c, t := &m.change, &m.tls
+	t.closed = t.closed || min(c.running.tls, c.next.tls, t.goal, t.configured) == model.TLSOnly
+}
+
+// isOpen reports whether a closed member runs with plain text. No unit of the simulator has a guard that prevents that.
+func (m *machine) isOpen() bool {
+	return m.tls.closed && m.etcd.running && m.change.running.tls != model.TLSOnly
+}
+
+// closeUnit does what the agent's start of a closed member does. It returns false if that start is refused.
+func (m *machine) closeUnit() bool {
+	if m.tls.closed && !m.disk.record.Adopted && m.change.next.tls != model.TLSOnly {
+		m.change.next = startAt(model.TLSOnly, works)
+	}
+	return !m.tls.closed || m.change.next.tls == model.TLSOnly
 }
 
 // takeStage writes the stage of a restart into the unit.
@@ -99,6 +121,9 @@ func (m *machine) tlsState() (t model.TLSState) {
 		return t
 	}
 	t = model.TLSState{Goal: m.tls.goal, Next: m.change.next.tls, Manual: m.disk.record.Adopted}
+	if t.Closed, t.Open = m.tls.closed, m.isOpen(); t.Closed && t.Next != model.TLSOnly {
+		t.PlainStart, t.Rewrites = model.WithScheme("http", m.urls[0]), !t.Manual
+	}
 	if !m.etcd.running {
 		return t
 	}
@@ -137,6 +162,7 @@ func (c *cluster) updatePeerURL(m *machine, act model.UpdatePeerURL) error {
 	if e == nil || e.learner {
 		return errRefused
 	}
+	m.checkPeerURLStaysClosed(act.Scheme)
 	e.url, c.links[e.id] = model.WithScheme(act.Scheme, e.url), cmp.Or(c.links[e.id], m.id)
 	c.changed()
 	c.w.touchEtcd()

@@ -67,6 +67,7 @@ func (m *machine) configureTLS(goal model.TLSStage) {
 		return
 	}
 	m.w.logf(m.id, "gets the TLS goal %d", goal)
+	m.tls.closed = false
 	if m.tls.configured, m.lastFault = goal, m.w.now; m.agent != nil {
 		m.restartAgent(m.delays.between(time.Second, 5*time.Second))
 	}

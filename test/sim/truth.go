@@ -66,7 +66,7 @@ func (a *agent) applied(c *call) Applied {
 	e.RemovalRequested, e.RefusedClients = c.removalRequested, c.refusedClients
 	e.Drained, e.UndoFailed = c.drained, c.drained && m.sys.undoFailed
 	e.SlotUncompared, e.Undecided, e.Volume = c.slotUncompared, c.undecided, m.disk.volume
-	e.OnTrial = c.onTrial
+	e.OnTrial, e.Open = c.onTrial, m.isOpen()
 	e.PausedFor = a.pausedFor(c)
 	e.Fence, e.Via, e.StillListed = m.disk.files.fence, a.via, m.isListed()
 	if i := m.group.find(m.id); i != nil {

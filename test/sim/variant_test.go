@@ -31,6 +31,8 @@ var caughtIn = map[string]*scene{
 	"reboot into any version":                                &rebootWouldSkip,
 	"round ignores the other members":                        &tlsIsRepeated,
 	"peer URL is never updated":                              &tlsIsAdded,
+	"open member runs on while its vote is needed":           &neededVoterIsRolledBack,
+	"peer URL follows an open member":                        &voterIsRolledBack,
 	"restart on entries of 3.5":                              &twoUpgrades,
 	"fallback without a quorum":                              &changeStartsWithoutQuorum,
 	"correction waits for the member":                        &badSettingIsUndone,

@@ -8,8 +8,8 @@ import (
 	"github.com/quorumd/quorumd/agent/host/durable"
 )
 
-// ClosedFile exists from when the member has refused plain text with etcd.tls: required, until an operator sets another
-// value. It is not part of record.json, because older agents reject new fields there.
+// ClosedFile exists from when the member has served with TLS only, until the first round of an operator's way
+// back. It is not part of record.json, because older agents reject new fields there.
 const ClosedFile = "tls.json"
 
 type savedStage struct {

@@ -66,6 +66,9 @@ func (w *TLSWatch) Observe(ctx context.Context, own model.Health) (model.Change,
 func (w *TLSWatch) Apply(ctx context.Context, how model.ApplyChange) error {
 	w.rewriting.Lock()
 	defer w.rewriting.Unlock()
+	if err := w.reopenForRound(ctx, how); err != nil {
+		return err
+	}
 	return w.Changes.Apply(ctx, how)
 }
 

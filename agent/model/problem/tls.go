@@ -27,7 +27,7 @@ const lostTLSHelp = explain + "TLSLost"
 var (
 	TLSLost = warning("TLSLost", Fails|Pages|Outage|Lasting, "a-member-has-lost-its-tls", "etcd on {this node} accepts plain text again, so it is open to clients without a certificate",
 		decide("Put the newest files back on {this node}. If its etcd still runs then, restart it. For details, run", lostTLSHelp)).
-		explained("This member has refused plain text with `etcd.tls: required`, but an old file has given its unit an `http` listener again. The guard and the agent refuse that start. If etcd has started without the guard, the agent stops it, unless the cluster needs its vote.",
+		explained("This member has served with TLS only, but an old file has given its unit an `http` listener again. The guard and the agent refuse that start. If etcd has started without the guard, the agent stops it, even if the cluster needs its vote.",
 			"Put the newest files back on that node, and run `systemctl daemon-reload`. If `quorumd.yaml` was old, restart the agent. It then starts etcd. Change nothing on the other nodes.")
 	StaysClosed = TLSLost.or("etcd on {this node} does not start, because its unit would accept plain text again[ ({text})]",
 		decide("Put the newest settings back into etcd's unit on {this node}. For details, run", lostTLSHelp))

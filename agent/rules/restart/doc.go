@@ -21,6 +21,6 @@
 //   - The member list follows the scheme that etcd speaks. So one rule completes a round, a fallback, and an
 //     operator's own restart. No cluster rests at TLSLoaded, so the agents request the round that leaves it (rounds_steps.go).
 //   - A new member joins at a stage that works with all others, or not at all (rounds_join.go).
-//   - With the goal TLSOnly, no peer URL becomes http. A member that has once had that stage takes no rounds: it starts
-//     with it, or stays down (closed.go).
+//   - With the goal TLSOnly, no peer URL becomes http. A member that has served at that stage leaves it only by a round.
+//     Otherwise it starts with it, or stays down (closed.go).
 package restart

@@ -48,16 +48,19 @@ func TestLostTLS(t *testing.T) {
 		want   model.Action
 		reason string
 	}{
-		"no stage was saved": {unsaved, func(*model.View) {}, nil, "TLSUnfinished"},
-		"it runs":            {open, func(*model.View) {}, model.StopEtcd{Pause: true}, "TLSLost"},
-		"its vote is needed": {open, func(v *model.View) { v.Health[3] = model.Fact[model.Health]{Err: "refused", At: v.Now} }, nil, "TLSLost"},
-		"it is down":         {open, func(v *model.View) { v.Unit.Value = model.Unit{Load: "loaded", Active: "inactive"} }, nil, "TLSLost"},
+		"no stage was saved":      {unsaved, func(*model.View) {}, nil, "TLSUnfinished"},
+		"it runs":                 {open, func(*model.View) {}, model.StopEtcd{Pause: true}, "TLSLost"},
+		"its vote is needed":      {open, func(v *model.View) { v.Health[3] = model.Fact[model.Health]{Err: "refused", At: v.Now} }, model.StopEtcd{Pause: true}, "TLSLost"},
+		"etcd.tls is not set":     {model.TLSState{Closed: true, Open: true, PlainStart: open.PlainStart}, func(*model.View) {}, model.StopEtcd{Pause: true}, "TLSLost"},
+		"a script hides its URLs": {model.TLSState{Closed: true, Open: true}, func(*model.View) {}, nil, "TLSLost"},
+		"its node is leaving":     {open, func(v *model.View) { v.Lifecycle = rulestest.TerminatingNode().Lifecycle }, model.StopEtcd{Pause: true}, "TLSLost"},
+		"it is down":              {open, func(v *model.View) { v.Unit.Value = model.Unit{Load: "loaded", Active: "inactive"} }, nil, "TLSLost"},
 	} {
 		v, cfg := rulestest.Steady(), rulestest.WithoutComparisons()
 		for _, id := range []model.InstanceID{"i-2", "i-3"} {
 			rulestest.ChangePeer(&v, id, func(p *model.Peer) { p.Change = &model.Change{TLS: closed} })
 		}
-		cfg.TLSGoal, v.Change = model.TLSOnly, model.Observed(model.Change{Runs: true, TLS: c.own}, v.Now)
+		cfg.TLSGoal, v.Change = c.own.Goal, model.Observed(model.Change{Runs: true, TLS: c.own}, v.Now)
 		v.LocalEtcd = model.Observed(model.LocalEtcd{Serves: true, Leader: model.LeaderSeenSome}, v.Now)
 		c.change(&v)
 		s := rulestest.NewScene(v)

@@ -11,7 +11,7 @@ import (
 
 // WhyKeepRunning returns why a fallback or a correction must not stop this node's etcd, or nothing if it can. Neither
 // can depend on the lock, because etcd possibly accepts no writes until then. So the member must be of no use to
-// clients or open to strangers, and the cluster must not need its vote.
+// clients, and the cluster must not need its vote.
 func WhyKeepRunning(p *know.Pass, maxAge time.Duration) say.Text {
 	h, held := p.OwnLock()
 	me, _ := p.List.Find(p.Own)
@@ -20,7 +20,7 @@ func WhyKeepRunning(p *know.Pass, maxAge time.Duration) say.Text {
 		return say.Detailf("an operator holds the lock of {this node}")
 	case own == know.NoReport:
 		return say.Detailf("{this node}'s etcd was not checked recently")
-	case serves(p) && !isFull(p, p.Own) && !IsOpen(p):
+	case serves(p) && !isFull(p, p.Own):
 		return say.Detailf("{this node}'s member serves")
 	case p.HasList && me.Learner:
 		return say.Text{}

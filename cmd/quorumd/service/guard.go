@@ -28,7 +28,7 @@ to start if all of these conditions are true:
   - Each mount point and symbolic link that has led to this data exists.
   - ETCD_FORCE_NEW_CLUSTER is not set, or there are no other members.
   - etcd's file of CAs has none that has ended on this node.
-  - etcd would not listen without TLS, if it has once refused that with etcd.tls: required.
+  - etcd would not listen without TLS, if it has once served with TLS only.
   - etcd's version is not known to be too old for its data.
 
 etcd's unit runs this command before every start (10-quorumd-guard.conf). The command

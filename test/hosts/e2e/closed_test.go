@@ -86,8 +86,10 @@ func (m *plainMachine) awaitStatus(pattern string) {
 	}
 }
 
-// TestClosedAfterRollback turns on TLS, and then brings back the /etc of each earlier step.
-func TestClosedAfterRollback(t *testing.T) {
+const issuedInFile = "certificates: {ca: /etc/quorumd/ca.pem}\n"
+
+// foundClosedLab starts a new cluster whose agents issue the certificates. more has further keys below etcd.
+func foundClosedLab(t *testing.T, more string) closedLab {
 	ca, err := issuer.NewCA("etcd", time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -95,15 +97,52 @@ func TestClosedAfterRollback(t *testing.T) {
 	l := startClosedLab(t, func(h *systemdlab.Host) error {
 		return errors.Join(h.WriteFile("/etc/default/etcd", nil, 0o644), h.WriteFile("/etc/quorumd/ca.pem", []byte(ca), 0o600))
 	})
-	a, back := l.all[0], l.all[1:]
-	const issued = "certificates: {ca: /etc/quorumd/ca.pem}\n"
 	l.installGuards()
 	for _, m := range l.all {
 		m.run("systemd-sysusers --inline 'u etcd'; install -d -o etcd /srv/etcd /srv/etcd/data; mkdir -p /etc/ssl/certs/etcd; systemctl enable etcd")
-		startAgent(m, l.config("  tls: off\n"+issued))
+		startAgent(m, l.config(more+issuedInFile))
 	}
-	a.await("quorumd bootstrap --fresh --yes")
+	l.all[0].await("quorumd bootstrap --fresh --yes")
 	l.awaitHealthy()
+	return l
+}
+
+// TestClosedByDefault has certificates and no etcd.tls, like each cluster of quorumd init.
+func TestClosedByDefault(t *testing.T) {
+	l := foundClosedLab(t, "")
+	b, c := l.all[1], l.all[2]
+	l.awaitClosed()
+	const oldUnit = `sed -i -E '/LISTEN_CLIENT/s|https(://[^,"]*)|http\1,https\1|' /etc/systemd/system/etcd.service.d/90-quorumd.conf
+		systemctl daemon-reload; systemctl restart --no-block etcd`
+
+	t.Log("an old unit, next to an old quorumd.yaml that allows plain text")
+	b.run("systemctl stop quorumd; cp /etc/quorumd/quorumd.yaml /root; " + oldUnit)
+	b.mustStayDown()
+	l.must(b.WriteFile("/etc/quorumd/quorumd.yaml", []byte(l.config("  tls: optional\n"+issuedInFile)), 0o644))
+	b.run("systemctl start quorumd")
+	l.awaitClosed()
+	b.run(newestConfig)
+	l.awaitClosed()
+
+	t.Log("without the guard, the agent closes its member, although the cluster needs that vote")
+	c.run("systemctl stop quorumd; systemctl stop etcd")
+	b.run("systemctl stop quorumd; rm " + closedGuard + "; " + oldUnit)
+	b.await("curl -sf -m 3 " + b.url(2379) + "/version")
+	b.run("systemctl start quorumd")
+	began := time.Now()
+	b.await("! curl -sf -m 3 " + b.url(2379) + "/version")
+	t.Logf("plain text has ended after %s", time.Since(began).Round(time.Second))
+	b.await("env -u ETCDCTL_ENDPOINTS timeout 3 quorumd etcdctl put key value")
+	t.Logf("the cluster takes writes after %s", time.Since(began).Round(time.Second))
+	b.mustRefusePlainText()
+	c.run("systemctl start quorumd")
+	l.awaitClosed()
+}
+
+// TestClosedAfterRollback turns on TLS, and then brings back the /etc of each earlier step.
+func TestClosedAfterRollback(t *testing.T) {
+	l := foundClosedLab(t, "  tls: off\n")
+	a, back := l.all[0], l.all[1:]
 	for _, m := range l.all { // as in a cluster that has never had certificates
 		l.must(m.WriteFile("/root/quorumd.yaml", []byte(l.config("")), 0o644))
 		m.run(newestConfig + "; rm -f /etc/ssl/certs/etcd/*")
@@ -111,7 +150,7 @@ func TestClosedAfterRollback(t *testing.T) {
 	for _, value := range []string{"optional", "required"} {
 		for _, m := range l.all {
 			m.run("tar -cPf /var/lib/before-" + value + ".tar /etc/quorumd /etc/systemd/system /etc/ssl/certs/etcd")
-			l.must(m.WriteFile("/root/quorumd.yaml", []byte(l.config("  tls: "+value+"\n"+issued)), 0o644))
+			l.must(m.WriteFile("/root/quorumd.yaml", []byte(l.config("  tls: "+value+"\n"+issuedInFile)), 0o644))
 			m.run(newestConfig)
 		}
 		a.await("quorumd status | grep '^etcd OK: 3 of 3'")
@@ -149,11 +188,7 @@ func TestClosedAfterRollback(t *testing.T) {
 	b.run("echo '# another edit' >>/etc/quorumd/quorumd.yaml; systemctl restart quorumd")
 	l.awaitClosed()
 	b.run(newestConfig)
-
-	t.Log("an operator can still go back")
-	b.await("quorumd status >/tmp/status; ! grep 'older than' /tmp/status")
-	b.run("sed -i s/required/optional/ /etc/quorumd/quorumd.yaml; systemctl restart quorumd")
-	b.await("test ! -e /var/lib/quorumd/tls.json")
+	l.awaitClosed()
 }
 
 const newestConfig = "cp /root/quorumd.yaml /etc/quorumd/; systemctl restart quorumd"
@@ -219,6 +254,10 @@ func TestClosedAdoptedMember(t *testing.T) {
 	b.mustRefusePlainText()
 	repair()
 
+	t.Log("the member is also closed without etcd.tls")
+	b.run("systemctl stop quorumd; sed -i '/tls: required/d' /etc/quorumd/quorumd.yaml; rm /var/lib/quorumd/tls.json; systemctl start quorumd")
+	l.awaitClosed()
+
 	t.Log("without the guard, the agent stops that etcd")
 	b.run("rm " + closedGuard + "; systemctl daemon-reload")
 	for _, file := range []string{"plain", "optional"} {
@@ -233,9 +272,10 @@ func TestClosedAdoptedMember(t *testing.T) {
 	t.Log("the cluster needs the vote of the open member")
 	l.all[2].run("systemctl stop quorumd; systemctl stop etcd")
 	b.run("cp /root/optional /etc/default/etcd; systemctl restart --no-block etcd")
-	a.awaitStatus("etcd1 accepts plain text again")
+	b.awaitStatus(stayDown)
+	b.mustRefusePlainText()
 	b.run("cp /root/right /etc/default/etcd")
+	a.await("env -u ETCDCTL_ENDPOINTS timeout 3 quorumd etcdctl put key value")
 	l.all[2].run("systemctl start quorumd")
-	b.await("! curl -sf -m 3 " + b.url(2379) + "/version")
 	l.awaitClosed()
 }
