@@ -47,8 +47,11 @@ func (v tlsKey) String() string {
 
 func (v tlsKey) plainValue() any { return v.String() }
 
+// HasCertificates reports whether the configuration has a CA for both of etcd's ports.
+func (e Etcd) HasCertificates() bool { return e.CAFile != "" && e.PeerCAFile != "" }
+
 // tlsUndecided reports whether a port of a new member would have no TLS, although no operator has chosen that.
-func (e Etcd) tlsUndecided() bool { return !e.Plain && (e.CAFile == "" || e.PeerCAFile == "") }
+func (e Etcd) tlsUndecided() bool { return !e.Plain && !e.HasCertificates() }
 
 // hasFilesForStages reports whether the node has the files for each stage of TLS.
 func (c Config) hasFilesForStages() bool {

@@ -23,17 +23,20 @@ import (
 // keepClosed applies the saved stage before the agent opens a port. An etcd.tls that a rollback has brought back does not count.
 func (n *node) keepClosed() {
 	e := &n.cfg.Etcd
-	isOutdated := n.files != nil && n.files.Last().IsOutdated(n.configFile)
-	if e.HasOwner() || e.AllowsPlainText() && !isOutdated {
+	if e.HasOwner() || !e.HasCertificates() || e.AllowsPlainText() && !n.hasOutdatedConfig() {
 		return
 	}
 	// An earlier release has not saved the stage, but the start that has last served.
 	if !n.store.IsClosed() && hasServedClosed(n.store.LoadStarts().Served) {
 		_ = n.store.SaveClosed(e.Unit) // the observer of etcd's unit tries again, and logs the error
 	}
-	if n.store.IsClosed() && e.AllowsPlainText() && e.PeerCAFile != "" {
+	if n.store.IsClosed() && e.AllowsPlainText() {
 		e.TLS = config.TLSRequired
 	}
+}
+
+func (n *node) hasOutdatedConfig() bool {
+	return n.files != nil && n.files.Last().IsOutdated(n.configFile)
 }
 
 // hasServedClosed is false for a start with files or with a plain URL in its command, because these can add a listener.
@@ -47,7 +50,8 @@ func hasServedClosed(l *record.Launch) bool {
 // agentsServer returns the server for the other agents. It shows nothing if an old configuration has taken the certificates away.
 func (n *node) agentsServer() *http.Server {
 	srv := peer.WithRestore(peer.WithBrief(peer.NewServer(n.status, nil), n.briefStatus), n.restorePart)
-	if n.certs.Peer == nil && n.store.IsClosed() {
+	// An adopted member can have TLS between the members without a CA that the agents could use.
+	if n.certs.Peer == nil && (n.certs.Client == nil || n.hasOutdatedConfig()) && n.store.IsClosed() {
 		srv.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "the node must refuse plain text, but its quorumd.yaml has no certificates", http.StatusForbidden)
 		})

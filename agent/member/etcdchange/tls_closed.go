@@ -17,7 +17,7 @@ func (w *TLSWatch) observeClosed(ctx context.Context, c *model.Change, serves bo
 	u, t, v := w.Unit, &c.TLS, w.View()
 	savedUnit, closed := u.Store.Closed()
 	switch goesBack := u.Config.AllowsPlainText(); {
-	case !closed && (goesBack || !u.HasCertificates()):
+	case !closed && (goesBack || w.Sets.Client == nil):
 		return nil
 	case goesBack && t.Runs == model.TLSOnly: // the rules of the rounds judge the next start
 		return nil
@@ -35,7 +35,7 @@ func (w *TLSWatch) observeClosed(ctx context.Context, c *model.Change, serves bo
 	case t.Goal != 0, !c.Runs, !closed && !startsClosed:
 	case runsAsUnit && startsClosed: // this spares etcd's log the refused connections
 		runs = model.TLSOnly
-	case u.HasCertificates():
+	case w.Sets.Client != nil:
 		w.mu.Lock()
 		runs, _ = w.readPorts(ctx, unit.run)
 		w.mu.Unlock()

@@ -1,6 +1,7 @@
 package etcdchange
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -74,7 +75,7 @@ func (w *TLSWatch) readPorts(ctx context.Context, run string) (_ model.TLSStage,
 		*p = ownPorts{run: run}
 	}
 	if p.peerScheme == "" {
-		p.peerScheme = map[speech]string{onlyPlain: "http", onlyTLS: "https"}[w.listen(ctx, w.Sets.Peer, w.Unit.Ports.Peer)]
+		p.peerScheme = map[speech]string{onlyPlain: "http", onlyTLS: "https"}[w.listen(ctx, cmp.Or(w.Sets.Peer, w.Sets.Client), w.Unit.Ports.Peer)]
 	}
 	if p.clients != onlyPlain && p.clients != onlyTLS && p.clients != both {
 		p.clients = w.listen(ctx, w.Sets.Client, w.Unit.Ports.Client)

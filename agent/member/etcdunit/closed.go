@@ -51,8 +51,5 @@ func (u *Unit) checkClosed(ctx context.Context) error {
 
 // CanClose reports whether the agent writes the member's URLs, and has the certificates for [model.TLSOnly].
 func (u *Unit) CanClose(rec model.Record) bool {
-	return !u.Self.OwnSettings && !rec.Adopted && u.HasCertificates()
+	return !u.Self.OwnSettings && !rec.Adopted && u.Config.HasCertificates()
 }
-
-// HasCertificates reports whether the configuration has a CA for both of etcd's ports.
-func (u *Unit) HasCertificates() bool { return u.Config.CAFile != "" && u.Config.PeerCAFile != "" }
