@@ -215,16 +215,6 @@ func TestAdopted(t *testing.T) {
 	l.settle("do: nothing")
 	l.wantWrites("https", w)
 	l.wantOpen()
-
-	// A closed member takes the first round of the way back.
-	h := l.first()
-	l.distribute("optional", l.Hosts()...)
-	for _, setting := range printedSetting.FindAllString(l.await(h, "status", "settings of the next round"), -1) {
-		unit[h] += fmt.Sprintf("Environment=%q\n", strings.TrimSpace(setting))
-	}
-	l.writeUnit(h, unit[h])
-	l.succeeds(h, "restart", "restarted")
-	l.settle("plain text still works on 1 of 3")
 }
 
 // adopt turns each agent's drop-in into an operator's file, and resets the agents. It returns these files.

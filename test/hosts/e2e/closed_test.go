@@ -18,12 +18,12 @@ import (
 
 const closedGuard = "/etc/systemd/system/etcd.service.d/10-quorumd-guard.conf"
 
-// closedLab has three machines whose etcd.service has the guard.
+// closedLab has machines whose etcd.service has the guard.
 type closedLab struct{ *staticCluster }
 
-func startClosedLab(t *testing.T, prepare func(*systemdlab.Host) error) closedLab {
+func startClosedLab(t *testing.T, size byte, prepare func(*systemdlab.Host) error) closedLab {
 	t.Parallel()
-	return closedLab{&staticCluster{t: t, unit: "etcd", all: startPlainMachines(t, 3, prepare)}}
+	return closedLab{&staticCluster{t: t, unit: "etcd", all: startPlainMachines(t, size, prepare)}}
 }
 
 func (l closedLab) installGuards() {
@@ -50,9 +50,9 @@ func (l closedLab) awaitClosed() {
 	l.t.Helper()
 	began := time.Now()
 	for _, m := range l.all {
-		m.await("quorumd status | grep '^etcd OK: 3 of 3'")
+		m.await(fmt.Sprintf("quorumd status | grep '^etcd OK: %d of %[1]d'", len(l.all)))
 	}
-	l.t.Logf("three voters are healthy after %s", time.Since(began).Round(time.Second))
+	l.t.Logf("all voters are healthy after %s", time.Since(began).Round(time.Second))
 	for _, m := range l.all {
 		m.await("test -e /var/lib/quorumd/tls.json")
 		m.mustRefusePlainText()
@@ -89,12 +89,12 @@ func (m *plainMachine) awaitStatus(pattern string) {
 const issuedInFile = "certificates: {ca: /etc/quorumd/ca.pem}\n"
 
 // foundClosedLab starts a new cluster whose agents issue the certificates. more has further keys below etcd.
-func foundClosedLab(t *testing.T, more string) closedLab {
+func foundClosedLab(t *testing.T, size byte, more string) closedLab {
 	ca, err := issuer.NewCA("etcd", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := startClosedLab(t, func(h *systemdlab.Host) error {
+	l := startClosedLab(t, size, func(h *systemdlab.Host) error {
 		return errors.Join(h.WriteFile("/etc/default/etcd", nil, 0o644), h.WriteFile("/etc/quorumd/ca.pem", []byte(ca), 0o600))
 	})
 	l.installGuards()
@@ -109,7 +109,7 @@ func foundClosedLab(t *testing.T, more string) closedLab {
 
 // TestClosedByDefault has certificates and no etcd.tls, like each cluster of quorumd init.
 func TestClosedByDefault(t *testing.T) {
-	l := foundClosedLab(t, "")
+	l := foundClosedLab(t, 3, "")
 	b, c := l.all[1], l.all[2]
 	l.awaitClosed()
 	const oldUnit = `sed -i -E '/LISTEN_CLIENT/s|https(://[^,"]*)|http\1,https\1|' /etc/systemd/system/etcd.service.d/90-quorumd.conf
@@ -141,7 +141,7 @@ func TestClosedByDefault(t *testing.T) {
 
 // TestClosedAfterRollback turns on TLS, and then brings back the /etc of each earlier step.
 func TestClosedAfterRollback(t *testing.T) {
-	l := foundClosedLab(t, "  tls: off\n")
+	l := foundClosedLab(t, 3, "  tls: off\n")
 	a, back := l.all[0], l.all[1:]
 	for _, m := range l.all { // as in a cluster that has never had certificates
 		l.must(m.WriteFile("/root/quorumd.yaml", []byte(l.config("")), 0o644))
@@ -193,18 +193,8 @@ func TestClosedAfterRollback(t *testing.T) {
 
 const newestConfig = "cp /root/quorumd.yaml /etc/quorumd/; systemctl restart quorumd"
 
-// TestClosedAdoptedMember puts an old environment file back, as an old role of a configuration management would.
-func TestClosedAdoptedMember(t *testing.T) {
-	ca, err := testca.New("etcd")
-	if err != nil {
-		t.Fatal(err)
-	}
-	old, _, err := checkout.Commit(t.Context(), "2a3e840c")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l := startClosedLab(t, func(h *systemdlab.Host) error { h.Bind(old, "/srv/old/quorumd"); return certify(h, ca, ca) })
-	a, b := l.all[0], l.all[1]
+// adoptClosed takes over an etcd with TLS only. /root has its environment file, and those of two earlier stages.
+func (l closedLab) adoptClosed(more string) {
 	startEtcd(l.all)
 	for _, m := range l.all {
 		m.run(`systemctl stop etcd; rm -rf /srv/etcd/data; cp /etc/default/etcd /root/plain; sed -i s/http:/https:/g /etc/default/etcd; cd /etc/etcd
@@ -217,10 +207,53 @@ func TestClosedAdoptedMember(t *testing.T) {
 	}
 	for _, m := range l.all {
 		m.await("systemctl is-active etcd")
-		startAgent(m, l.config("  tls: required"+strings.TrimPrefix(tlsConfig, "\netcd:")))
+		startAgent(m, l.config(more+strings.TrimPrefix(tlsConfig, "\netcd:")))
 	}
 	l.awaitClosed()
 	l.installGuards()
+}
+
+// TestClosedWayBack opens a member by the manual's steps.
+func TestClosedWayBack(t *testing.T) {
+	t.Parallel()
+	goBack := func(l closedLab, edit string) {
+		m := l.all[0]
+		m.run(`sed -i 's/^etcd:/reboot: {allow_small_clusters: true}\n&\n  tls: optional/' /etc/quorumd/quorumd.yaml; systemctl restart quorumd`)
+		l.awaitClosed()
+		m.run(edit)
+		_, err := caLab{l.staticCluster, m}.long(m, "quorumd restart")
+		l.must(err)
+		m.run("etcdctl put key value; test ! -e /var/lib/quorumd/tls.json")
+	}
+	t.Run("added", func(t *testing.T) {
+		l := foundClosedLab(t, 1, "")
+		l.awaitClosed()
+		goBack(l, "true")
+	})
+	t.Run("adopted", func(t *testing.T) {
+		ca, err := testca.New("etcd")
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := startClosedLab(t, 1, func(h *systemdlab.Host) error { return certify(h, ca, ca) })
+		l.adoptClosed("")
+		goBack(l, "sed /ADVERTISE_CLIENT/s/https/http/ /root/optional >/etc/default/etcd")
+	})
+}
+
+// TestClosedAdoptedMember puts an old environment file back, as an old role of a configuration management would.
+func TestClosedAdoptedMember(t *testing.T) {
+	ca, err := testca.New("etcd")
+	if err != nil {
+		t.Fatal(err)
+	}
+	old, _, err := checkout.Commit(t.Context(), "2a3e840c")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := startClosedLab(t, 3, func(h *systemdlab.Host) error { h.Bind(old, "/srv/old/quorumd"); return certify(h, ca, ca) })
+	a, b := l.all[0], l.all[1]
+	l.adoptClosed("  tls: required")
 
 	t.Log("port 9382 shows a typed reason only on loopback")
 	a.await("quorumd pause-reboots --reason ticket4711 --for 1h")
