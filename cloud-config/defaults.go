@@ -34,22 +34,44 @@ func inSection(settings ...setting) (text string) {
 // unnamed has the names of a template's cluster, which only its deployment knows. Each has its greatest length.
 var unnamed = Deployment{Name: "the-template-inserts-names", Account: "000000000000", Region: "of-the-template"}
 
+// The CA and the bucket of a template.
+var (
+	templateCA     = setting{"certificates.ca", unnamed.caParameter()}
+	templateBucket = setting{"backup.url", unnamed.backupURL()}
+)
+
+// withNeeded adds the template's CA or bucket to a configuration that is only valid with them, such as one with etcd.tls.
+func withNeeded(configuration []byte) []byte {
+	if _, _, err := config.Parse(ConfigFile, configuration, nil); err == nil {
+		return configuration
+	}
+	for _, needed := range [][]setting{{templateBucket}, {templateCA}, {templateCA, templateBucket}} {
+		if text, isValid := addAll(configuration, needed...); isValid {
+			return text
+		}
+	}
+	return configuration
+}
+
 // withDefaults returns the options with each setting of init about which the operator's configuration says nothing. Only
 // a template of a whole group gets them, because they need its resources.
 func (o Options) withDefaults(f Format) Options {
-	c, from, err := config.Parse(ConfigFile, o.Config, nil)
+	valid := withNeeded(o.Config)
+	c, from, err := config.Parse(ConfigFile, valid, nil)
 	if err != nil || !f.wholeGroup() || c.Worker() || c.Platform.Static() {
 		return o
 	}
+	o.Config = valid
 	var add []setting
-	if !c.Etcd.Plain && c.Etcd.CAFile+c.Etcd.PeerCAFile == "" && !isSet(from, "certificates.ca") {
-		add = append(add, setting{"certificates.ca", unnamed.caParameter()})
+	if c.Certificates.CA == templateCA.value || !c.Etcd.Plain && c.Etcd.CAFile+c.Etcd.PeerCAFile == "" && !isSet(from, templateCA.key) {
+		add = append(add, templateCA)
 		if o.userData().system() == fedoraCoreOS {
 			add = append(add, fcosCertificates)
 		}
 	}
-	if !isSet(from, "backup.url") {
-		add = append(append(add, setting{"backup.url", unnamed.backupURL()}), backupSettings...)
+	ownBucket := c.Backup.URL == templateBucket.value || !isSet(from, templateBucket.key)
+	if ownBucket {
+		add = append(append(add, templateBucket), backupSettings...)
 		if !c.Backup.Keep.On() && !isSet(from, "backup.keep") {
 			add = append(add, retention...)
 		}
@@ -62,24 +84,25 @@ func (o Options) withDefaults(f Format) Options {
 	hasEndpoint := slices.ContainsFunc(o.Own.Files, func(f File) bool {
 		return f.Name == EnvironmentFile && bytes.Contains(smallfile.UTF8(f.Content), []byte("AWS_ENDPOINT_URL"))
 	})
-	o.Config = withKMSKey(o.Config, c.Backup.URL == "" || !hasEndpoint)
+	o.Config = withKMSKey(o.Config, ownBucket || !hasEndpoint)
 	o, _ = o.DefaultVolume(f)
 	return o
 }
 
 // Notes returns lines for the operator: what a template adds to the configuration, and what the cluster lacks.
 func (o Options) Notes(f Format) (notes []string) {
-	given, _, _ := config.Parse(ConfigFile, o.Config, nil)
 	complete := o.withDefaults(f).Config
 	c, from, err := config.Parse(ConfigFile, complete, nil)
 	if err != nil || f == IAM || c.Worker() {
 		return nil
 	}
-	if c.Certificates.CA != given.Certificates.CA {
+	o.Config = withNeeded(o.Config)
+	given, _, _ := config.Parse(ConfigFile, o.Config, nil)
+	if c.Certificates.CA == templateCA.value && c.Etcd.TLS == "" {
 		notes = append(notes, "etcd requires TLS, with certificates from the agents. If this is for an existing cluster without TLS, "+
 			"add 'etcd.tls: off' to the file of --config, and repeat this command. Otherwise no new instance can join it.")
 	}
-	if c.Backup.URL != given.Backup.URL {
+	if c.Backup.URL == templateBucket.value {
 		notes = append(notes, "The backups go to the new bucket quorumd-NAME-ACCOUNT-REGION.")
 	} else if c.Backup.KMSKey != given.Backup.KMSKey {
 		notes = append(notes, "The backups get the template's KMS key. If your bucket is in another region, or requires another key, set backup.kms_key in the file of --config.")
@@ -88,11 +111,16 @@ func (o Options) Notes(f Format) (notes []string) {
 		notes = append(notes, note)
 	}
 	hasMarks := bytes.Contains(complete, []byte(backupsKeyMark)) || bytes.Contains(complete, []byte(secretsKeyMark))
-	if hasMarks && !f.wholeGroup() {
+	if hasMarks && f.wholeGroup() {
+		notes = append(notes, "The template creates a KMS key, which stays when you delete the rest. Keep it, because nobody can read the backups or the CA without it.")
+	} else if hasMarks {
 		notes = append(notes, "Warning: only a template can insert its KMS key: write the ARN of a key to backup.kms_key and certificates.kms_key.")
 	}
 	for _, l := range lacks(c, from, f) {
 		notes = append(notes, "Warning: "+l+".")
+	}
+	if f.wholeGroup() {
+		notes = append(notes, "The template opens no port for clients. To deploy it, and to check the cluster, read: quorumd docs install new-group")
 	}
 	return notes
 }

@@ -32,7 +32,12 @@ func TestTemplateHasDefaultsOfInit(t *testing.T) {
 			t.Fatal(err)
 		}
 		want.Etcd.Compaction, want.Etcd.CorruptionChecks = 0, false
-		for _, text := range []string{"", "{}", `{"log": {"level": "info"}}`, "  log: {level: info}\n...\n"} {
+		for _, text := range []string{"", "{}", `{"log": {"level": "info"}}`, "  log: {level: info}\n...\n",
+			// These are only valid with the CA, the bucket, or both.
+			"etcd.tls: required", "backup.log.every: 10s", `{"etcd": {"tls": "required"}, "backup": {"log": {"every": "10s"}}}`} {
+			if want.Etcd.TLS = ""; strings.Contains(text, "required") {
+				want.Etcd.TLS = config.TLSRequired
+			}
 			o := cloudconfig.Options{Config: []byte(text)}
 			if d.System == cloudconfig.SystemFCOS {
 				o.UserData = cloudconfig.FCOS

@@ -22,16 +22,26 @@ func isSet(from config.Provenance, key string) bool { return from[key] != config
 // addTo adds the setting to a quorumd.yaml, and keeps all other lines. If the result would be invalid, it returns the
 // file as it is.
 func (s setting) addTo(configuration []byte) []byte {
-	appended := slices.Clone(configuration)
+	text, _ := addAll(configuration, s)
+	return text
+}
+
+// addAll is like addTo for settings that are possibly only valid together. It reports whether it has added them.
+func addAll(configuration []byte, settings ...setting) ([]byte, bool) {
+	appended, inserted := slices.Clone(configuration), configuration
 	if len(appended) > 0 && !bytes.HasSuffix(appended, []byte("\n")) {
 		appended = append(appended, '\n')
 	}
-	for _, text := range [][]byte{append(appended, s.line()...), s.beforeFirstKey(configuration)} {
-		if _, from, err := config.Parse(ConfigFile, text, nil); err == nil && isSet(from, s.key) {
-			return text
+	for _, s := range settings {
+		appended, inserted = append(appended, s.line()...), s.beforeFirstKey(inserted)
+	}
+	for _, text := range [][]byte{appended, inserted} {
+		_, from, err := config.Parse(ConfigFile, text, nil)
+		if err == nil && !slices.ContainsFunc(settings, func(s setting) bool { return !isSet(from, s.key) }) {
+			return text, true
 		}
 	}
-	return configuration
+	return configuration, false
 }
 
 // beforeFirstKey inserts the setting into a file that takes no further line: JSON, or YAML that is indented or has an
