@@ -253,8 +253,12 @@ type output struct{ terraform, cloudFormation, words, value string }
 
 func (p plan) outputs() []output {
 	ca, _, _ := p.config.Certificates.Files()
+	scheme := "https" // with etcd.tls: optional, clients are to change to it
+	if p.config.Etcd.TLS == config.TLSOff {
+		scheme = "http"
+	}
 	return []output{
-		{"endpoint", "Endpoint", "The URL for clients", fmt.Sprintf("https://%s:%d", p.DNSName, p.config.Etcd.ClientPort)},
+		{"endpoint", "Endpoint", "The URL for clients", fmt.Sprintf("%s://%s:%d", scheme, p.DNSName, p.config.Etcd.ClientPort)},
 		{"client_certificate", "ClientCertificate", "On a node, this command prints a certificate and its key for the client NAME",
 			"sudo " + p.System.format().system().binDir() + "/quorumd certificate NAME"},
 		{"client_ca", "ClientCA", "On a node, this command prints the CA that clients must trust", "sudo cat " + ca},

@@ -200,3 +200,23 @@ func TestDeploymentCompacts(t *testing.T) {
 		t.Errorf("a new cluster has the compaction %s and defrag.free_percent %d, want both on", cfg.Etcd.Compaction, cfg.Defrag.FreePercent)
 	}
 }
+
+func TestEndpointFollowsTLS(t *testing.T) {
+	for _, f := range []cloudconfig.Format{cloudconfig.Terraform, cloudconfig.CloudFormation} {
+		d, _ := deployments(f)
+		for mode, want := range map[string]string{"off": "http", "optional": "https", "required": "https"} {
+			files, err := d.Files(append(d.Config(), "etcd.tls: "+mode+"\n"...), cloudconfig.ConfigFile)
+			var got []string
+			for _, file := range files {
+				for _, m := range regexp.MustCompile(`(\w+)://\S+:2379`).FindAllSubmatch(file.Content, -1) {
+					if strings.Contains(file.Name, "outputs") || file.Name == "group.yaml" {
+						got = append(got, string(m[1]))
+					}
+				}
+			}
+			if err != nil || strings.Join(got, " ") != want {
+				t.Errorf("%s with etcd.tls: %s: got the schemes %q and the error %v, want %s", f, mode, got, err, want)
+			}
+		}
+	}
+}
