@@ -221,8 +221,9 @@ func TestDashboardState(t *testing.T) {
 		"a machine of three is lost, and the group launches no instances": "at risk",
 		"a machine of five is lost, and the group launches no instances":  "degraded",
 		"two machines of three lose power":                                "down",
-		"an agent hangs":                                                  "ok",
-		"the terminate hook is deleted":                                   "ok",
+		"a group without backups is scaled to zero":                       "at risk",
+		"an agent hangs":                "ok",
+		"the terminate hook is deleted": "ok",
 	}
 	var tests []any
 	for _, r := range recorded.Tests {

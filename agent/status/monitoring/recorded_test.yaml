@@ -297,3 +297,65 @@ tests:
     eval_time: 15m0s
     exp_samples:
     - {labels: '{alertname="QuorumdWarning"}', value: 1}
+- name: a group without backups is scaled to zero
+  interval: 5s
+  input_series:
+  - {series: 'quorumd_advises_wait{job="quorumd",instance="node1"}', values: '0x1 stale'}
+  - {series: 'quorumd_advises_wait{job="quorumd",instance="node2"}', values: '0x1 stale'}
+  - {series: 'quorumd_advises_wait{job="quorumd",instance="node3"}', values: '0x738'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="node1",state="at-risk"}', values: '0x1 stale'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="node1",state="degraded"}', values: '0x1 stale'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="node1",state="down"}', values: '0x1 stale'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="node1",state="ok"}', values: '1x1 stale'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="node1",state="unknown"}', values: '0x1 stale'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="node2",state="at-risk"}', values: '0x1 stale'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="node2",state="degraded"}', values: '0x1 stale'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="node2",state="down"}', values: '0x1 stale'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="node2",state="ok"}', values: '1x1 stale'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="node2",state="unknown"}', values: '0x1 stale'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="node3",state="at-risk"}', values: '0x1 1x736'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="node3",state="degraded"}', values: '0x738'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="node3",state="down"}', values: '0x738'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="node3",state="ok"}', values: '1x1 0x736'}
+  - {series: 'quorumd_cluster_state{job="quorumd",instance="node3",state="unknown"}', values: '0x738'}
+  - {series: 'quorumd_data_went_back{job="quorumd",instance="node1"}', values: '0x1 stale'}
+  - {series: 'quorumd_data_went_back{job="quorumd",instance="node2"}', values: '0x1 stale'}
+  - {series: 'quorumd_data_went_back{job="quorumd",instance="node3"}', values: '0x738'}
+  - {series: 'quorumd_decision_info{job="quorumd",instance="node1",action="none",concern="election",reason="HasLeader"}', values: '1x1 stale'}
+  - {series: 'quorumd_decision_info{job="quorumd",instance="node2",action="none",concern="election",reason="HasLeader"}', values: '1x1 stale'}
+  - {series: 'quorumd_decision_info{job="quorumd",instance="node3",action="none",concern="election",reason="HasLeader"}', values: '1x738'}
+  - {series: 'quorumd_etcd_db_full_in_seconds{job="quorumd",instance="node2"}', values: '1.298071e+06 2.585959e+06 stale'}
+  - {series: 'quorumd_etcd_db_full_in_seconds{job="quorumd",instance="node3"}', values: '_x2 2.656105e+06 1.939292e+06 1.550956e+06 3.771704e+06 7.917042e+06 stale _x2 7.865112e+06 7.861601e+06 7.825575e+06 1.0501223e+07 stale _x1 7.838011e+06 7.792096e+06x721'}
+  - {series: 'quorumd_etcd_recent_exits{job="quorumd",instance="node1"}', values: '0x1 stale'}
+  - {series: 'quorumd_etcd_recent_exits{job="quorumd",instance="node2"}', values: '0x1 stale'}
+  - {series: 'quorumd_etcd_recent_exits{job="quorumd",instance="node3"}', values: '0x738'}
+  - {series: 'quorumd_hook_deadline_seconds{job="quorumd",instance="node1"}', values: '0x1 stale'}
+  - {series: 'quorumd_hook_deadline_seconds{job="quorumd",instance="node2"}', values: '0x1 stale'}
+  - {series: 'quorumd_hook_deadline_seconds{job="quorumd",instance="node3"}', values: '0x1 595 590 585 580 575 570 565 560 555 550 545 540 535 530 525 520x721'}
+  - {series: 'quorumd_last_pass_timestamp_seconds{job="quorumd",instance="node1"}', values: '0 4 stale'}
+  - {series: 'quorumd_last_pass_timestamp_seconds{job="quorumd",instance="node2"}', values: '0 4 stale'}
+  - {series: 'quorumd_last_pass_timestamp_seconds{job="quorumd",instance="node3"}', values: '0 4 10 15 20 25 30 35 40 45 50 55 60 65 70 75 80 85+5x720'}
+  - {series: 'quorumd_quorum_size{job="quorumd",instance="node1"}', values: '2x1 stale'}
+  - {series: 'quorumd_quorum_size{job="quorumd",instance="node2"}', values: '2x1 stale'}
+  - {series: 'quorumd_quorum_size{job="quorumd",instance="node3"}', values: '2x1 1x736'}
+  - {series: 'quorumd_reboot_required{job="quorumd",instance="node1"}', values: '0x1 stale'}
+  - {series: 'quorumd_reboot_required{job="quorumd",instance="node2"}', values: '0x1 stale'}
+  - {series: 'quorumd_reboot_required{job="quorumd",instance="node3"}', values: '0x738'}
+  - {series: 'quorumd_voters_healthy{job="quorumd",instance="node1"}', values: '3x1 stale'}
+  - {series: 'quorumd_voters_healthy{job="quorumd",instance="node2"}', values: '3x1 stale'}
+  - {series: 'quorumd_voters_healthy{job="quorumd",instance="node3"}', values: '3x1 1x736'}
+  - {series: 'up{job="quorumd",instance="node1"}', values: '1x1 stale'}
+  - {series: 'up{job="quorumd",instance="node2"}', values: '1x1 stale'}
+  - {series: 'up{job="quorumd",instance="node3"}', values: '1x738'}
+  promql_expr_test:
+  - expr: group by (alertname) (ALERTS{alertstate="firing"})
+    eval_time: 5m0s
+    exp_samples: []
+  - expr: group by (alertname) (ALERTS{alertstate="firing"})
+    eval_time: 15m0s
+    exp_samples:
+    - {labels: '{alertname="EtcdAtRisk"}', value: 1}
+  - expr: group by (alertname) (ALERTS{alertstate="firing"})
+    eval_time: 45m0s
+    exp_samples:
+    - {labels: '{alertname="EtcdAtRisk"}', value: 1}

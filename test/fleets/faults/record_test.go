@@ -69,6 +69,8 @@ func recordedFaults() []recordedFault {
 			// Restart an agent, because a running agent reads the hooks only every ten minutes.
 			return errors.Join(w.Cloud.DeleteHook(processhosts.Group, processhosts.TerminateHook), w.KillAgent(ids[0]))
 		}, map[time.Duration][]string{time.Minute: nil, 15 * time.Minute: {"QuorumdWarning"}}},
+		{"a group without backups is scaled to zero", 3, func(w *world) error { return w.Scale(0) }, map[time.Duration][]string{
+			5 * time.Minute: nil, 15 * time.Minute: {"EtcdAtRisk"}, 45 * time.Minute: {"EtcdAtRisk"}}},
 	}
 }
 
@@ -117,7 +119,9 @@ func TestRecord(t *testing.T) {
 
 // play causes the fault, records the metrics, and returns them as a test for promtool.
 func (r recordedFault) play(t *testing.T, bin processhosts.Binaries, used []string) string {
-	w := newWorld(t, bin, func(c *processhosts.Config) { c.Hook = 10 * time.Minute }, time.Second)
+	w := newWorld(t, bin, func(c *processhosts.Config) {
+		c.Hook, c.AgentEnv = 10*time.Minute, append(c.AgentEnv, "QUORUMD_LIFECYCLE_ZERO_WAIT=1s")
+	}, time.Second)
 	defer w.close(t)
 	w.form(t, r.size)
 	w.ctx = t.Context()
