@@ -112,7 +112,7 @@ func (o Options) Notes(f Format) (notes []string) {
 	}
 	hasMarks := bytes.Contains(complete, []byte(backupsKeyMark)) || bytes.Contains(complete, []byte(secretsKeyMark))
 	if hasMarks && f.wholeGroup() {
-		notes = append(notes, "The template creates a KMS key, which stays when you delete the rest. Keep it, because nobody can read the backups or the CA without it.")
+		notes = append(notes, "The template creates a KMS key, which stays when you delete the rest. Keep it, because nobody can read the backups or the secrets without it.")
 	} else if hasMarks {
 		notes = append(notes, "Warning: only a template can insert its KMS key: write the ARN of a key to backup.kms_key and certificates.kms_key.")
 	}

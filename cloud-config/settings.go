@@ -2,6 +2,7 @@ package cloudconfig
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -36,12 +37,17 @@ func addAll(configuration []byte, settings ...setting) ([]byte, bool) {
 		appended, inserted = append(appended, s.line()...), s.beforeFirstKey(inserted)
 	}
 	for _, text := range [][]byte{appended, inserted} {
-		_, from, err := config.Parse(ConfigFile, text, nil)
-		if err == nil && !slices.ContainsFunc(settings, func(s setting) bool { return !isSet(from, s.key) }) {
+		r, err := config.ParseResult(ConfigFile, text, nil)
+		if err == nil && !slices.ContainsFunc(settings, func(s setting) bool { return !s.isSetOnce(r) }) {
 			return text, true
 		}
 	}
 	return configuration, false
+}
+
+// isSetOnce is false if the setting overrides a line of the operator.
+func (s setting) isSetOnce(r config.Result) bool {
+	return isSet(r.From, s.key) && !slices.ContainsFunc(r.Mistakes, func(e config.Error) bool { return e.Key == s.key && errors.Is(e.Cause, config.ErrRepeated) })
 }
 
 // beforeFirstKey inserts the setting into a file that takes no further line: JSON, or YAML that is indented or has an
