@@ -73,6 +73,25 @@ func TestTemplatesOfCloudConfig(t *testing.T) {
 	}
 }
 
+// TestStackCreatedAgain checks that the backups and their key outlive a stack, and that the next one names the same bucket and CA.
+func TestStackCreatedAgain(t *testing.T) {
+	r, c := newRig(t), newCloud()
+	m := newManual(t, c)
+	deploy := m.command(t, install, "aws cloudformation deploy")
+	r.sh(t, m.command(t, install, "export URL=")+"\n"+m.command(t, install, "bin/quorumd cloud-config --format cloudformation")+"\n"+deploy)
+	first, key := configIn(t, *c.launchTemplate(t).UserData), onlyKey(t, r)
+	backup := "s3://" + cloudconfig.Deployment{Name: groupName, Account: iam.Account, Region: region}.Bucket() + "/backups/clusters/a1"
+	r.sh(t, "aws s3 cp etcd.yaml "+backup+"\naws cloudformation delete-stack --stack-name etcd")
+	r.sh(t, deploy+" CreateBackupBucket=false\naws s3 ls "+backup)
+
+	next := configIn(t, *c.launchTemplate(t).UserData)
+	newKey := regexp.MustCompile(`arn:aws:kms:\S+`).FindString(next)
+	if newKey == key || next != strings.ReplaceAll(first, key, newKey) {
+		t.Errorf("the configurations must differ only in the key:\n%s\n%s", first, next)
+	}
+	r.sh(t, "aws kms list-keys | grep -F "+key)
+}
+
 // checkDefaults checks that the instances' configuration names the template's bucket and key, and that these exist.
 func (c cloud) checkDefaults(t *testing.T, r rig) {
 	t.Helper()
