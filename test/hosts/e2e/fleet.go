@@ -36,6 +36,8 @@ type Config struct {
 	Hook  time.Duration // heartbeat timeout of the launch hook and the terminate hook; default 1 min
 	IPv6  bool          // whether the hosts have only IPv6 addresses
 	Size  int           // desired capacity; default 3
+	// Release is the path of an earlier release, which the hosts get instead of this checkout's agent.
+	Release string
 	// UsualLog leaves log.level at its default, instead of debug.
 	UsualLog bool
 	// Bucket is the name of a bucket in S3 for hosts without a System. If it is empty, they have no S3.
@@ -143,6 +145,9 @@ func New(t *testing.T, cfg Config) *Fleet {
 	if f.bin, err = build(ctx, cfg.Etcd); err != nil {
 		result.Fatal(t, err)
 	}
+	if cfg.Release != "" {
+		f.bin.quorumd = cfg.Release
+	}
 	if f.Lab, err = systemdlab.New(ctx, systemdlab.Options{Logf: systemdlab.LinesTo(t.Output()), Full: cfg.System != nil}); err != nil {
 		result.Fatal(t, err)
 	}
@@ -165,16 +170,20 @@ func New(t *testing.T, cfg Config) *Fleet {
 		f.Writer.Stop()
 		t.Logf("the writer had %d acknowledged writes, and the longest time between two of them was %.2fs", f.Writer.Acked(), f.Writer.LongestStall().Seconds())
 	})
-	if err := f.Cloud.AddGroup(fakeaws.GroupConfig{
+	f.addGroup(userData)
+	return f
+}
+
+func (f *Fleet) addGroup(userData []byte) {
+	f.t.Helper()
+	cfg := f.cfg
+	f.must(f.Cloud.AddGroup(fakeaws.GroupConfig{
 		Name: cfg.Name, Max: 7, Desired: cfg.Size, UserData: string(userData), DataVolume: cfg.launchVolume(),
 		Hooks: []fakeaws.Hook{
 			{Name: "quorumd-launch", Transition: fakeaws.Launching, HeartbeatTimeout: cfg.Hook},
 			{Name: "quorumd-terminate", Transition: fakeaws.Terminating, HeartbeatTimeout: cfg.Hook},
 		},
-	}); err != nil {
-		result.Fatal(t, err)
-	}
-	return f
+	}))
 }
 
 func (f *Fleet) startWriter() {

@@ -59,7 +59,7 @@ func (f *Fleet) userData() ([]byte, error) {
 	if f.cfg.Volumes {
 		config = "etcd.volume: " + volumeDevice + "\n" + config
 	}
-	if f.cfg.TLS == nil {
+	if f.cfg.TLS == nil && f.cfg.Release == "" {
 		config = plainKey + config
 	}
 	return cloudconfig.Render(cloudconfig.CloudInit, cloudconfig.Options{
