@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -47,6 +48,7 @@ func (b *bucket) listUpTo(ctx context.Context, prefix string, delimiter *string)
 	if err != nil {
 		return nil, err
 	}
+	slices.SortFunc(out, byName)
 	return out, nil
 }
 
@@ -64,7 +66,8 @@ func (b *bucket) pages(ctx context.Context, in *s3.ListObjectsV2Input, visit fun
 		}
 		var files []file
 		for _, o := range page.Contents {
-			files = append(files, file{name: strings.TrimPrefix(aws.ToString(o.Key), b.key("")), changed: aws.ToTime(o.LastModified)})
+			files = append(files, file{name: strings.TrimPrefix(aws.ToString(o.Key), b.key("")), changed: aws.ToTime(o.LastModified), size: aws.ToInt64(o.Size),
+				archived: o.StorageClass == types.ObjectStorageClassGlacier || o.StorageClass == types.ObjectStorageClassDeepArchive})
 		}
 		for _, dir := range page.CommonPrefixes {
 			files = append(files, file{name: strings.TrimPrefix(aws.ToString(dir.Prefix), b.key(""))})
@@ -115,6 +118,10 @@ func (o *object) nextPart() error {
 	b := o.bucket
 	out, err := send(o.ctx, b, permitGet, o.key, b.s3.GetObject,
 		&s3.GetObjectInput{Bucket: &b.name, Key: &o.key, Range: aws.String(fmt.Sprintf("bytes=%d-%d", o.at, o.at+partSize-1))})
+	if refused := new(refusal); errors.As(err, &refused) && refused.code == "InvalidRange" && o.at == 0 {
+		o.size = 0 // an empty object has no first byte
+		return nil
+	}
 	if err != nil {
 		return err
 	}

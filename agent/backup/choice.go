@@ -83,7 +83,8 @@ func (s *Store) preferConfirmed(ctx context.Context, found []file, newest Snapsh
 	}
 	// A recovery needs proof that the voters in the description are gone, so they must be the same, too.
 	// So must the keys, because an operator can have only the newest one.
-	if c, err := s.description(ctx, name); err == nil && c.Users.Same(newest.Users) && slices.Equal(c.Voters, newest.Voters) && slices.Equal(c.Recipients, newest.Recipients) {
+	if c, err := s.description(ctx, name); err == nil && c.Users.Same(newest.Users) && slices.Equal(c.Voters, newest.Voters) && slices.Equal(c.Recipients, newest.Recipients) &&
+		c.withFlaw(found).Flaw == "" {
 		return c.confirmed()
 	}
 	return newest
@@ -148,6 +149,7 @@ func (s *Store) Latest(ctx context.Context, cluster model.ClusterID, known model
 	if l.Good, _, err = s.firstUnmarked(ctx, found, s.byWrites(ctx, found), known); err != nil {
 		return l, err
 	}
+	l.Good = l.Good.withFlaw(found)
 	later := completeSnapshots(found, true)
 	if l.Good.Name != "" {
 		later = later[:slices.Index(later, l.Good.Name)]

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -82,25 +84,31 @@ func (d directory) path(name string) string {
 
 func (d directory) list(ctx context.Context, prefix string) ([]file, error) {
 	var out []file
-	err := d.do(ctx, func() error {
-		return filepath.WalkDir(d.path(prefix), func(path string, e fs.DirEntry, err error) error {
-			if errors.Is(err, fs.ErrNotExist) {
-				return nil // the store has no backup of this cluster
+	var add func(dir, prefix string) error
+	add = func(dir, prefix string) error {
+		return d.each(ctx, dir, func(name string) bool { return strings.HasPrefix(name, prefix) }, func(f file) error {
+			if strings.HasSuffix(f.name, "/") {
+				return add(f.name, "")
 			}
-			if err != nil || e.IsDir() {
-				return errors.Join(err, ctx.Err())
-			}
-			info, err := e.Info()
-			if errors.Is(err, fs.ErrNotExist) {
-				return nil // an upload has just renamed its temporary file
-			}
-			if err != nil {
-				return err
-			}
-			name, err := filepath.Rel(d.root, path)
-			out = append(out, file{name: filepath.ToSlash(name), changed: info.ModTime()})
-			return err
+			out = append(out, f)
+			return nil
 		})
+	}
+	if err := d.do(ctx, func() error { return add(prefix[:strings.LastIndex(prefix, "/")+1], prefix) }); err != nil {
+		return nil, err // do not read out, because the call possibly still runs
+	}
+	slices.SortFunc(out, byName)
+	return out, nil
+}
+
+func (d directory) children(ctx context.Context, dir string) ([]file, error) {
+	return d.childrenIf(ctx, dir, func(string) bool { return true })
+}
+
+func (d directory) childrenIf(ctx context.Context, dir string, wanted func(name string) bool) ([]file, error) {
+	var out []file
+	err := d.do(ctx, func() error {
+		return d.each(ctx, dir, wanted, func(f file) error { out = append(out, f); return nil })
 	})
 	if err != nil {
 		return nil, err // do not read out, because the call possibly still runs
@@ -108,28 +116,43 @@ func (d directory) list(ctx context.Context, prefix string) ([]file, error) {
 	return out, nil
 }
 
-func (d directory) children(ctx context.Context, dir string) ([]file, error) {
-	var out []file
-	err := d.do(ctx, func() error {
-		all, err := os.ReadDir(d.path(dir))
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		for _, e := range all {
+// each calls visit for the wanted files and directories in a directory. The others cost neither memory nor a system call.
+func (d directory) each(ctx context.Context, dir string, wanted func(name string) bool, visit func(file) error) error {
+	open, err := os.Open(d.path(dir))
+	if err == nil {
+		defer open.Close() // ignore the error, because the directory was only read
+	}
+	for err == nil {
+		var part []fs.DirEntry
+		part, err = open.ReadDir(int(many))
+		for _, e := range part {
+			f := file{name: dir + e.Name()}
 			if e.IsDir() {
-				out = append(out, file{name: dir + e.Name() + "/"})
-			} else if info, err := e.Info(); err == nil {
-				out = append(out, file{name: dir + e.Name(), changed: info.ModTime()})
-			} else if !errors.Is(err, fs.ErrNotExist) {
+				f.name += "/"
+			}
+			if !wanted(f.name) {
+				continue
+			}
+			if !e.IsDir() {
+				info, err := os.Stat(d.path(f.name))
+				if errors.Is(err, fs.ErrNotExist) {
+					continue // an upload has just renamed its temporary file
+				}
+				if err != nil {
+					return err
+				}
+				f.changed, f.size = info.ModTime(), info.Size()
+			}
+			if err := visit(f); err != nil {
 				return err
 			}
 		}
-		return err
-	})
-	if err != nil {
-		return nil, err // do not read out, because the call possibly still runs
+		err = cmp.Or(err, ctx.Err())
 	}
-	return out, nil
+	if errors.Is(err, io.EOF) || errors.Is(err, fs.ErrNotExist) { // the store has no such files
+		return nil
+	}
+	return err
 }
 
 // open returns a reader whose first Read reports whether the file exists.
@@ -164,7 +187,16 @@ func (d directory) write(ctx context.Context, name string, r io.Reader) error {
 }
 
 func (d directory) create(ctx context.Context, name string, data []byte) error {
-	return d.do(ctx, func() error { return d.store(name, bytes.NewReader(data), os.Link) })
+	return d.do(ctx, func() error { return d.store(name, bytes.NewReader(data), link) })
+}
+
+// link has no fallback, because a rename on a network file system can replace what another node has just created.
+func link(from, to string) error {
+	err := os.Link(from, to)
+	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EPERM) {
+		return fmt.Errorf("%w: %w", ErrNoLinks, err)
+	}
+	return err
 }
 
 // remove also removes the file's directories if they are empty then, because each recovery adds one.

@@ -65,6 +65,9 @@ func (s *Store) RecordAt(ctx context.Context, c model.Successor, name string, no
 	file := clusterDir + c.Cluster.String() + recordSuffix
 	want := clusterRecord{recordVersion, c.Cluster, name, c.Group, now.UTC(), revision}
 	data, err := s.read(ctx, file)
+	if errors.Is(err, ErrArchived) { // no restore could read it, so write it again
+		want.Started, err = s.timeOf(ctx, file, now)
+	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("record cluster %s: %w", c.Cluster, err)
 	}
@@ -81,6 +84,15 @@ func (s *Store) RecordAt(ctx context.Context, c model.Successor, name string, no
 		return fmt.Errorf("record cluster %s: %w", c.Cluster, err)
 	}
 	return nil
+}
+
+// timeOf returns when a file was written, but no later time than now.
+func (s *Store) timeOf(ctx context.Context, name string, now time.Time) (time.Time, error) {
+	found, err := s.files.list(ctx, name)
+	for _, f := range found {
+		now = model.FirstOf(now, f.changed)
+	}
+	return now.UTC(), err
 }
 
 // Announce stores that a node wants to restore a backup as this cluster. The node must call

@@ -39,7 +39,7 @@ func (s *Store) Bases(ctx context.Context, r LogRange, upTo int64, backward bool
 			if isUnusable(err) || err == nil && !r.ForRules().IsBase(b.ForRules()) {
 				continue
 			}
-			if !yield(b, err) || err != nil {
+			if !yield(b.withFlaw(found), err) || err != nil {
 				return
 			}
 		}

@@ -3,6 +3,8 @@ package backup
 import (
 	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/rules/backuprules"
@@ -10,12 +12,19 @@ import (
 
 // Holes returns the parts of a range after a point that no segment has. It reads only the names of the files.
 func (s *Store) Holes(ctx context.Context, r LogRange, after model.LogPoint) ([]backuprules.Hole, error) {
+	return s.holes(ctx, r, after, func(Segment) bool { return true })
+}
+
+// holes is like Holes, but only the usable segments count.
+func (s *Store) holes(ctx context.Context, r LogRange, after model.LogPoint, usable func(Segment) bool) ([]backuprules.Hole, error) {
 	chain, end := backuprules.Chain{End: after}, r.End.Last
 	if after.Index >= end.Index {
 		return nil, nil
 	}
 	err := s.walk(ctx, r, after.Index+1, many, func(g Segment) bool {
-		chain = chain.Add(g.First, g.Last)
+		if usable(g) {
+			chain = chain.Add(g.First, g.Last)
+		}
 		return chain.End.Index < end.Index || len(chain.Holes) > 0
 	})
 	if err != nil {
@@ -29,7 +38,7 @@ func (s Snapshot) Point() model.LogPoint {
 	return model.LogPoint{Index: s.Index, Revision: s.Revision, Time: s.Time}
 }
 
-// LogCheck compares the names in the store with what an agent has uploaded to a range. It remembers where to
+// LogCheck compares the names and sizes in the store with what an agent has uploaded to a range. It remembers where to
 // look, so its requests do not depend on how much the store has, or has had.
 type LogCheck struct {
 	store *Store
@@ -38,7 +47,9 @@ type LogCheck struct {
 	// file, because some servers otherwise skip the first file of a list.
 	after string
 	// described has the descriptions that the last check has needed.
-	described map[string]reviewedFile
+	described map[string]describedFile
+	// begun reports whether the first check has ended. It reads no segment, because the uploads wait for it.
+	begun bool
 	// oldest is the last index of the oldest segment, as far as known. The next older part begins at next.
 	oldest, next uint64
 }
@@ -53,16 +64,35 @@ func (c *LogCheck) Newest(ctx context.Context, end model.LogPoint) (stock backup
 		c.after = ""
 		base, err = c.newestBase(ctx)
 	}
-	if base.Name == "" {
+	readUntil := time.Now().Add(readSegmentsFor)
+	if !c.begun {
+		c.begun, readUntil = true, time.Time{}
+	}
+	if base.Flaw != "" {
+		stock.Flawed = backuprules.Unusable(base.Name, base.Flaw)
+	}
+	if base.Name == "" || base.Flaw != "" {
+		c.store.sizes.keepFrom(c.r, end.Index+1)
 		return stock, err
 	}
 	r := c.r
 	r.End.Last, stock.HasBase = end, true
-	stock.Newest, err = c.store.Holes(ctx, r, base.Point())
+	c.store.sizes.keepFrom(r, base.Index+1)
+	stock.Newest, err = c.store.holes(ctx, r, base.Point(), func(g Segment) bool {
+		mustRead := !c.store.sizes.matches(g.file) && time.Now().Before(readUntil)
+		return g.mayBeWhole() && !(mustRead && c.store.isBroken(ctx, g.file))
+	})
 	return stock, err
 }
 
-// newestBase returns zero if there is none. It returns the error of a description only if it finds no other base.
+// readSegmentsFor limits how long one check reads the segments whose size it does not expect. The next one continues.
+const readSegmentsFor = 10 * time.Second
+
+// mayBeWhole reports whether a list alone shows no flaw of the segment.
+func (g Segment) mayBeWhole() bool { return g.file.size > 0 && !g.file.archived }
+
+// newestBase returns zero if there is none. A newer snapshot with a flaw counts as the base, because a restore would choose it.
+// It returns the error of a description only if it finds no other base.
 func (c *LogCheck) newestBase(ctx context.Context) (_ Snapshot, unread error) {
 	var found []file
 	err := c.store.files.sorted(ctx, regularDir+c.r.Cluster.String()+"/", c.after, many, func(f file) bool {
@@ -72,15 +102,17 @@ func (c *LogCheck) newestBase(ctx context.Context) (_ Snapshot, unread error) {
 	if err != nil {
 		return Snapshot{}, fmt.Errorf("list snapshots: %w", err)
 	}
-	confirmed, changed, known := confirmedAmong(found), timesOf(found), c.described
-	c.described = map[string]reviewedFile{}
+	confirmed, known := confirmedAmong(found), c.described
+	c.described = map[string]describedFile{}
 	for _, name := range c.store.byWrites(ctx, c.r.allBreaks().filesIn(c.r.History, found)) {
 		f, err := known[name], error(nil)
-		if at := changed[name+manifestSuffix]; f.snapshot.Name == "" || !f.changed.Equal(at) {
-			f.changed = at
+		if i, _ := slices.BinarySearchFunc(found, file{name: name + manifestSuffix}, byName); !f.file.same(found[i]) {
+			f.file = found[i]
 			f.snapshot, err = c.store.description(ctx, name)
 		}
-		switch {
+		switch flaw := flawOfError(err); {
+		case flaw != "":
+			return Snapshot{Name: name, Flaw: flaw}, nil
 		case isUnusable(err):
 			continue
 		case err != nil:
@@ -91,7 +123,7 @@ func (c *LogCheck) newestBase(ctx context.Context) (_ Snapshot, unread error) {
 		}
 		if c.described[name] = f; c.r.ForRules().IsBase(f.snapshot.ForRules()) {
 			c.passOver(found, f.snapshot)
-			return f.snapshot, nil
+			return f.snapshot.withFlaw(found), nil
 		}
 	}
 	return Snapshot{}, unread
@@ -116,6 +148,9 @@ func (c *LogCheck) Older(ctx context.Context) ([]backuprules.Hole, error) {
 	var chain backuprules.Chain
 	from, read, more := max(c.oldest, c.next), 0, false
 	err := c.store.listFrom(ctx, c.r, from, many, func(g Segment) bool {
+		if !g.mayBeWhole() {
+			return true
+		}
 		if read++; read == 1 && c.next == 0 {
 			c.oldest = g.Last.Index
 		}

@@ -42,7 +42,7 @@ func (n *namesOnly) sorted(ctx context.Context, dir, after string, expected batc
 		if expected--; expected < 0 {
 			n.requests, expected = n.requests+1, many-1
 		}
-		if n.found++; !strings.HasPrefix(name, dir) || !visit(file{name: name}) {
+		if n.found++; !strings.HasPrefix(name, dir) || !visit(file{name: name, size: 1}) {
 			break
 		}
 	}
@@ -63,6 +63,7 @@ func weekOfLog(t *testing.T, entries uint64, deleted int) (*Store, *namesOnly) {
 	for i := uint64(week - deleted); i < 2*week; i++ {
 		last := model.LogPoint{Index: (i + 1) * entries, Revision: 1, Time: logBegan}
 		files.names = append(files.names, Segment{First: i*entries + 1, Last: last, Sum: "0"}.pathIn(r.dir()))
+		s.sizes.set(files.names[len(files.names)-1], 1)
 	}
 	base := snapshotOf(1, 1, 10)
 	base.about.Index = (2*week - 90) * entries

@@ -60,7 +60,9 @@ func (s *Store) firstNeeded(ctx context.Context, r LogRange, from time.Time, cur
 		if err != nil || b.Time.After(from) {
 			return index, err
 		}
-		index = min(b.Index, r.Mark.Index)
+		if b.Flaw == "" || b.Flaw == flawArchived { // an operator can get an archived one back
+			index = min(b.Index, r.Mark.Index)
+		}
 	}
 	return index, nil
 }

@@ -1,11 +1,14 @@
 package backup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -18,30 +21,60 @@ func TestLikeGoogle(t *testing.T) {
 	testStore(t, s)
 }
 
-func TestConditionalWrite(t *testing.T) {
+func TestEmergencyWrites(t *testing.T) {
 	s, server := inS3(t)
+	must(t, s.TryEmergencyWrites(t.Context(), 1))
+	if all, err := s.files.list(t.Context(), ""); len(all) > 0 || err != nil {
+		t.Errorf("before the cluster has a record: got the files %v, error %v; want none", all, err)
+	}
 	must(t, s.Record(t.Context(), model.Successor{Cluster: 1, Group: "arn"}, "name", logBegan))
-	const record = clusterDir + "1" + recordSuffix
-	before, err := s.read(t.Context(), record)
-	must(t, err)
-	for name, c := range map[string]struct {
-		server func(*http.Request) s3proc.Fault
-		want   error
-	}{
-		"supported": {func(*http.Request) s3proc.Fault { return s3proc.None }, nil},
-		"refused":   {s3proc.RefuseConditions, ErrUnconditional},
-		"ignored":   {s3proc.IgnoreConditions, ErrUnconditional},
+	deny := func(dir string) func(*http.Request) s3proc.Fault {
+		return func(r *http.Request) s3proc.Fault {
+			if r.Method == http.MethodPut && strings.Contains(r.URL.Path, dir) {
+				return http.StatusForbidden
+			}
+			return s3proc.None
+		}
+	}
+	for want, fault := range map[string]func(*http.Request) s3proc.Fault{
+		"<nil>":               deny("nothing"),
+		"501":                 s3proc.RefuseConditions,
+		"although the file":   s3proc.IgnoreConditions,
+		"replaces a lost one": deny(successorDir),
+		"a new cluster":       deny(clusterDir),
+		"the last data":       deny(finalDir),
 	} {
-		server.Fail(c.server)
-		if err := s.TryConditionalWrite(t.Context(), 1); !errors.Is(err, c.want) {
-			t.Errorf("%s: got the error %v, want %v", name, err, c.want)
+		server.Fail(fault)
+		if err := s.TryEmergencyWrites(t.Context(), 1); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got the error %v, want %q", err, want)
 		}
-		must(t, s.TryConditionalWrite(t.Context(), 2))
-		all, failure := s.files.list(t.Context(), "")
-		after, err := s.read(t.Context(), record)
-		if must(t, errors.Join(failure, err)); len(all) != 1 || string(after) != string(before) {
-			t.Errorf("%s: the store has the files %v and the record %s, want only the record as it was", name, all, after)
-		}
+	}
+	server.Heal()
+	must(t, s.TryEmergencyWrites(t.Context(), 1))
+	if h, err := s.History(t.Context()); len(h) != 1 || h[1].Damaged != "" || err != nil {
+		t.Errorf("got the clusters %+v, error %v; want only the recorded one", h, err)
+	}
+}
+
+// noLinks is a directory on a file system without hard links.
+type noLinks struct{ storage }
+
+func (noLinks) create(context.Context, string, []byte) error { return ErrNoLinks }
+
+func TestEmergencyWritesInDirectory(t *testing.T) {
+	s, _ := emptyStore(t)
+	must(t, s.Record(t.Context(), model.Successor{Cluster: 1, Group: "arn"}, "name", logBegan))
+	must(t, s.TryEmergencyWrites(t.Context(), 1))
+	if all, err := s.files.list(t.Context(), ""); len(all) != 1 || err != nil {
+		t.Errorf("got the files %v, error %v; want only the record", all, err)
+	}
+	must(t, os.WriteFile(s.Dir()+"/final", nil, 0o600))
+	if err := s.TryEmergencyWrites(t.Context(), 1); !strings.Contains(fmt.Sprint(err), "the last data") {
+		t.Errorf("with a file in the place of final/: got the error %v, want one about it", err)
+	}
+	s.files = noLinks{s.files}
+	if err := s.TryEmergencyWrites(t.Context(), 1); !errors.Is(err, ErrNoLinks) {
+		t.Errorf("got the error %v, want one about the links", err)
 	}
 }
 

@@ -125,7 +125,7 @@ func placeOf(arn string) string {
 }
 
 // dataSuffixes are the suffixes of a backup's files, except for its description.
-var dataSuffixes = []string{compressedSuffix + encryptedSuffix, dataSuffix + encryptedSuffix, compressedSuffix, dataSuffix, confirmedSuffix}
+var dataSuffixes = []string{compressedSuffix + encryptedSuffix, dataSuffix + encryptedSuffix, compressedSuffix, dataSuffix, confirmedSuffix, failedSuffix}
 
 // entriesAcross returns the regular backups among the files of one cluster, and keeps the last one before each break.
 func (s *Store) entriesAcross(ctx context.Context, files []file, all breaks) (entries []*Entry, _ error) {

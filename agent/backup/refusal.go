@@ -19,6 +19,11 @@ type refusal struct {
 	advice     string // can be empty
 }
 
+// ErrArchived means that S3 lists a file, but does not send it.
+var ErrArchived = errors.New("the file is archived")
+
+const archivedCode = "InvalidObjectState"
+
 // notAllowed matches the reason that AWS gives if the caller's role lacks a permission. It can be a
 // permission of KMS.
 var notAllowed = regexp.MustCompile(`because no identity-based policy allows the ([\w-]+:\w+) action`)
@@ -34,6 +39,9 @@ func explain(action, principal string, err error) error {
 		return err
 	}
 	r := &refusal{err: err, code: api.ErrorCode()}
+	if r.code == archivedCode {
+		r.advice = "a lifecycle rule of the bucket has archived the file: remove that rule, and get the file back with 'aws s3api restore-object'"
+	}
 	if r.code != "AccessDenied" {
 		return r
 	}
@@ -66,5 +74,6 @@ func (r *refusal) Permission() string { return r.permission }
 // Is matches fs.ErrNotExist if an object does not exist, and fs.ErrExist if it already exists. A
 // missing bucket matches neither.
 func (r *refusal) Is(target error) bool {
-	return target == fs.ErrNotExist && r.code == "NoSuchKey" || target == fs.ErrExist && r.code == "PreconditionFailed"
+	return target == fs.ErrNotExist && r.code == "NoSuchKey" || target == fs.ErrExist && r.code == "PreconditionFailed" ||
+		target == ErrArchived && r.code == archivedCode
 }

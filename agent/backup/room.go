@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -18,6 +19,9 @@ import (
 
 // writeData stores a snapshot or a segment of the log. In a directory, it stops at etcd's reserve.
 func (s *Store) writeData(ctx context.Context, name string, r io.Reader, use model.DiskUse) error {
+	if segment, ok := r.(*bytes.Buffer); ok && strings.HasPrefix(name, logDir) {
+		s.sizes.set(name, int64(segment.Len()))
+	}
 	if d, ok := s.files.(directory); ok && s.reserve != nil {
 		d.guard = s.reserve(ctx).For(use)
 		return d.write(ctx, name, r)

@@ -58,6 +58,8 @@ type Snapshot struct {
 	HistoryChecked bool
 	// Unasked reports whether this is the last data of a node, in plain text that no operator has allowed.
 	Unasked bool
+	// Flaw is why a list of the files shows that the snapshot cannot be restored, or empty. It is not in the description.
+	Flaw string
 }
 
 // Compressed reports whether the store has the snapshot in the format of zstd.
@@ -111,6 +113,8 @@ type manifest struct {
 	Dispute uint64 `json:"dispute,omitempty"`
 	// Data is not in the store, which has a file of its own for a confirmation.
 	Data Standing `json:"data,omitempty"`
+	// Flaw is not in the store either.
+	Flaw string `json:"flaw,omitempty"`
 
 	HistoryChecked bool `json:"history_checked,omitempty"`
 	Unasked        bool `json:"unasked,omitempty"`
@@ -133,7 +137,7 @@ type voter struct {
 // MarshalJSON returns the content of the snapshot's .json file, and its standing.
 func (s Snapshot) MarshalJSON() ([]byte, error) {
 	m := s.manifest()
-	m.Data = s.Standing()
+	m.Data, m.Flaw = s.Standing(), s.Flaw
 	return json.Marshal(m)
 }
 

@@ -3,6 +3,8 @@ package backup
 import (
 	"context"
 	"io"
+	"iter"
+	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
 )
@@ -39,4 +41,21 @@ func (s *Store) writeSnapshot(ctx context.Context, info Snapshot, r io.Reader, u
 	}
 	err = s.writeData(ctx, info.dataFileIf(s.compress), r, use)
 	return c.size, err
+}
+
+// bySnapshot returns each name without a suffix, and its files. These follow each other in a sorted list.
+func bySnapshot(found []file) iter.Seq2[string, []file] {
+	return func(yield func(string, []file) bool) {
+		for rest := found; len(rest) > 0; {
+			name, _, _ := strings.Cut(rest[0].name, ".")
+			n := 1
+			for n < len(rest) && len(rest[n].name) > len(name) && rest[n].name[len(name)] == '.' && strings.HasPrefix(rest[n].name, name) {
+				n++
+			}
+			if !yield(name, rest[:n:n]) {
+				return
+			}
+			rest = rest[n:]
+		}
+	}
 }

@@ -54,7 +54,7 @@ func (d directory) sorted(ctx context.Context, dir, after string, _ batch, visit
 
 // descend reads a directory only when it reaches it.
 func (d directory) descend(ctx context.Context, dir, after string, visit func(file) bool) (more bool, err error) {
-	all, err := d.children(ctx, dir)
+	all, err := d.childrenIf(ctx, dir, func(name string) bool { return name > after || strings.HasPrefix(after, name) })
 	slices.SortFunc(all, byName)
 	for _, f := range all {
 		isDir := strings.HasSuffix(f.name, "/")

@@ -83,6 +83,8 @@ type Store struct {
 	records   memo[string, breakRecord]
 	inferred  memo[model.ClusterID, inference]
 	reviews   reviews
+	sizes     segmentSizes
+	watched   atomic.Pointer[describedFile] // see FlawOf
 	// rewrite keeps Withdraw from overwriting a mark. A review holds it for reading, because it changes
 	// each description only once.
 	rewrite sync.RWMutex
@@ -92,7 +94,7 @@ type Store struct {
 // fs.ErrNotExist means that a file does not exist, and fs.ErrExist that it exists. After any other
 // error, it is unknown whether the file exists.
 type storage interface {
-	// list returns the files whose name begins with a prefix, in any order.
+	// list returns the files whose name begins with a prefix, sorted by name.
 	list(ctx context.Context, prefix string) ([]file, error)
 	// children returns the files and directories directly in a directory, in any order. The name of a
 	// directory ends with a slash.
@@ -113,6 +115,9 @@ type storage interface {
 type file struct {
 	name    string
 	changed time.Time // when the file was last written
+	size    int64
+	// archived reports whether S3 sends the file only after a request to restore it.
+	archived bool
 }
 
 // Open returns the store at a URL: s3://bucket/prefix or file:///directory. It sends no request to
@@ -239,12 +244,22 @@ func (s *Store) List(ctx context.Context, cluster model.ClusterID, limit int) ([
 			break
 		}
 	}
-	out, confirmed := make([]Snapshot, len(names)), confirmedAmong(found)
+	out := make([]Snapshot, len(names))
+	files := make(map[string][]file, len(names))
+	for _, name := range names {
+		files[name] = nil
+	}
+	for name, own := range bySnapshot(found) {
+		if _, wanted := files[name]; wanted {
+			files[name] = own
+		}
+	}
 	var g errgroup.Group
 	g.SetLimit(parallelReads)
 	for i, name := range names {
 		g.Go(func() (err error) {
-			out[i], err = s.listed(ctx, name, confirmed)
+			out[i], err = s.listed(ctx, name, confirmedAmong(files[name]))
+			out[i] = out[i].withFlaw(files[name])
 			if i > 0 && errors.Is(err, fs.ErrNotExist) {
 				return nil // an agent has just deleted this old backup
 			}

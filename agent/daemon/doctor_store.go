@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -30,8 +29,5 @@ func (n *node) tryStore(ctx context.Context, p parts, own model.ClusterID) error
 	if _, err := store.List(ctx, noCluster, 1); err != nil {
 		return err
 	}
-	if err := store.TryConditionalWrite(ctx, own); err != nil {
-		return fmt.Errorf("try the conditional write that a restore or a recovery needs: %w", err)
-	}
-	return nil
+	return store.TryEmergencyWrites(ctx, own)
 }

@@ -79,7 +79,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	}
 	var comparison []model.Task
 	d.Verdicts[model.ConcernVerify], comparison = verify.Conclude(p, d.Verdicts[model.ConcernVerify])
-	d.BackupRole, d.NewestBackup = maintain.BackupRole(p), p.State.Backups.Newest
+	d.BackupRole, d.NewestBackup = maintain.BackupRole(p), maintain.NewestBackup(p)
 	d.Evidence = maintain.Evidence(p, d.BackupRole)
 	if d.BackupRole.Makes() && !slices.Contains(d.Tasks, model.Task(model.Backup{Final: true})) {
 		d.Tasks = append(d.Tasks, model.Backup{})

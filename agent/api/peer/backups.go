@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -31,6 +32,8 @@ type Backups struct {
 	ClaimsTurn bool `json:"claims_turn,omitempty"`
 	// Keys is null unless the agent encrypts, or has found an encrypted backup.
 	Keys *model.BackupKeys `json:"keys,omitempty"`
+	// Lost is what this agent has last missed in the store, or null.
+	Lost *LostFiles `json:"lost,omitempty"`
 	// Log is null without backup.log.every.
 	Log *BackupLog `json:"log,omitempty"`
 }
@@ -45,11 +48,10 @@ type BackupLog struct {
 	LossSeconds *float64 `json:"loss_seconds,omitempty"`
 	// Uploaded tells how long ago this agent itself knew that the stored log had all writes.
 	Uploaded *BackupAge `json:"uploaded,omitempty"`
-	// EndsWithNodes and Local repeat those of [Backups], because 2a3e840c has them only here.
-	EndsWithNodes bool `json:"ends_with_nodes,omitempty"`
-	Local         bool `json:"local,omitempty"`
-	// Lost is what this agent has last missed in the store, or null.
-	Lost *LostFiles `json:"lost,omitempty"`
+	// EndsWithNodes, Local and Lost repeat those of [Backups], because 2a3e840c has them only here.
+	EndsWithNodes bool       `json:"ends_with_nodes,omitempty"`
+	Local         bool       `json:"local,omitempty"`
+	Lost          *LostFiles `json:"lost,omitempty"`
 }
 
 // LostFiles is a [model.LostAge].
@@ -68,24 +70,28 @@ func fromLog(v model.View, d model.Decision) *BackupLog {
 		return nil
 	}
 	r := model.LogReportOf(&v, d.LogRole, v.Now)
-	out := &BackupLog{Role: r.Role, Error: r.Err, Uploaded: fromBackupAge(r.Uploaded), EndsWithNodes: d.SavedLocally, Local: v.StoreUse.Local}
-	if l := r.Lost; l.Cluster != 0 {
-		out.Lost = &LostFiles{l.Cluster, l.Age.Seconds(), l.What, l.Newest}
-	}
+	out := &BackupLog{Role: r.Role, Error: r.Err, Uploaded: fromBackupAge(r.Uploaded), EndsWithNodes: d.SavedLocally, Local: v.StoreUse.Local, Lost: fromLost(v)}
 	if !d.SavedUntil.IsZero() {
 		out.LossSeconds = new(max(0, v.Now.Sub(d.SavedUntil)).Seconds())
 	}
 	return out
 }
 
-// log converts the part of another agent in the uploads of the log.
+func fromLost(v model.View) *LostFiles {
+	if l := v.LogCheck.Lost.AgeAt(v.Now); l.Cluster != 0 {
+		return &LostFiles{l.Cluster, l.Age.Seconds(), l.What, l.Newest}
+	}
+	return nil
+}
+
+// log converts the part of another agent in the uploads of the log, and what it has missed in the store.
 func (s Status) log() model.LogReport {
-	if s.Backups == nil || s.Backups.Log == nil {
+	if s.Backups == nil {
 		return model.LogReport{}
 	}
-	l := s.Backups.Log
+	l := cmp.Or(s.Backups.Log, &BackupLog{})
 	r := model.LogReport{Role: l.Role, Uploaded: s.backupAge(l.Uploaded), Err: fmt.Sprintf("%.*s", maxLogError, l.Error)}
-	if f := l.Lost; f != nil && validSeconds(f.AgeSeconds) {
+	if f := cmp.Or(s.Backups.Lost, l.Lost); f != nil && validSeconds(f.AgeSeconds) {
 		r.Lost = model.LostAge{Cluster: f.Cluster, Age: span(s.AgeSeconds + f.AgeSeconds), What: fmt.Sprintf("%.*s", maxLogError, f.What), Newest: f.Newest}
 	}
 	return r
@@ -118,7 +124,7 @@ func fromBackups(v model.View, d model.Decision) *Backups {
 		return nil
 	}
 	return &Backups{Role: d.BackupRole, Newest: fromBackupAge(d.NewestBackup.AgeAt(v.Now)), Found: fromBackupAge(v.Backup.AgeAt(v.Now)),
-		FoundName: v.NamedBackup.Name, FoundTime: v.NamedBackup.Time, NoRoom: limitText(v.NoBackupRoom), Log: fromLog(v, d),
+		FoundName: v.NamedBackup.Name, FoundTime: v.NamedBackup.Time, NoRoom: limitText(v.NoBackupRoom), Log: fromLog(v, d), Lost: fromLost(v),
 		StoreID: v.StoreUse.ID, EndsWithNodes: d.SavedLocally, Local: v.StoreUse.Local, ClaimsTurn: v.StoreUse.ClaimsTurn, Keys: fromBackupKeys(v.BackupKeys)}
 }
 

@@ -41,13 +41,15 @@ func TestBackupsOverTheWire(t *testing.T) {
 func TestLogCheckOverTheWire(t *testing.T) {
 	v, d := view(), decision()
 	v.LogCheck = model.LogCheck{Lost: model.LostFiles{Cluster: 9, At: v.Now.Add(-time.Minute), What: "a snapshot", Newest: true}}
-	d.BackupRole, d.LogRole = model.BackupsWorking, model.BackupsWorking
-	data, err := json.Marshal(BriefFromPass(v, d, Identity{}))
-	must(t, err)
-	s, err := Decode(data)
-	must(t, err)
-	if got, want := s.Peer().Log, model.LogReportOf(&v, d.LogRole, v.Now); got != want || got.Lost.Age != time.Minute {
-		t.Errorf("the other agent reads %+v, want %+v", got, want)
+	d.BackupRole = model.BackupsWorking
+	for _, d.LogRole = range []model.BackupRole{model.BackupsWorking, ""} {
+		data, err := json.Marshal(BriefFromPass(v, d, Identity{}))
+		must(t, err)
+		s, err := Decode(data)
+		must(t, err)
+		if got, want := s.Peer().Log, model.LogReportOf(&v, d.LogRole, v.Now); got != want || got.Lost.Age != time.Minute {
+			t.Errorf("the other agent reads %+v, want %+v", got, want)
+		}
 	}
 }
 

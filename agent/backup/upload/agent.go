@@ -18,7 +18,7 @@ type Agent interface {
 	BackupMade(backuprules.LastBackup)
 	// BackupMarked gets the name of a backup that a review has marked, and the newest one without a mark.
 	BackupMarked(name string, good backuprules.LastBackup)
-	// LogChecked gets the result of each check of the stored log, without its time.
+	// LogChecked gets the result of each check of the stored log, and each loss of the newest snapshot, without its time.
 	LogChecked(model.LogCheck)
 
 	// SeenBreak returns the last break that the node has seen without the store, or zero.

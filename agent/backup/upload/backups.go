@@ -33,6 +33,7 @@ type Backups struct {
 	Log     *slog.Logger
 
 	turn            turn
+	renewals        renewals
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
 	newestKeys      atomic.Pointer[[]string]  // the recipients of the newest snapshot that this agent has seen, or nil
 	newestKeysRead  time.Time                 // see rereadNewestKeys
@@ -72,8 +73,12 @@ func (b *Backups) Backup(ctx context.Context, task model.Backup) (backuprules.La
 }
 
 func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (backuprules.LastBackup, error) {
-	found := b.Agent.Findings()
+	found, named := b.Agent.Findings(), b.Agent.View().NamedBackup
 	latest, err := b.Store.Latest(ctx, db.Cluster, found)
+	if b.reportLoss(ctx, db.Cluster, named, latest.Good) && b.renewals.allow(db.Cluster) {
+		s, err := b.renew(ctx, db.Cluster, db.Size)
+		return countedBackup(s, backup.Snapshot{}), err
+	}
 	if err != nil {
 		s, err := b.uploadDespite(ctx, db.Size, err)
 		return countedBackup(s, backup.Snapshot{}), err
@@ -94,7 +99,7 @@ func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (backuprule
 			users = b.users(ctx)
 		}
 		otherKeys := b.hasOtherKeys(ctx, previous)
-		unchanged := !otherKeys && previous.ForRules().Unchanged(db.Revision, users)
+		unchanged := !otherKeys && previous.Flaw == "" && previous.ForRules().Unchanged(db.Revision, users)
 		// A new key restores nothing until it has a snapshot. Plain text can wait for the interval.
 		if hasNewKey := otherKeys && b.Store.Keys().Encrypts(); !hasNewKey && !backuprules.IsDue(previous.Time, unchanged, time.Now(), b.Every) {
 			last := countedBackup(previous, latest.Good)
@@ -110,13 +115,15 @@ func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (backuprule
 }
 
 // countedBackup returns what the agent reports if s is the newest backup. A marked one is restored only on request,
-// so good counts instead.
-func countedBackup(s, good backup.Snapshot) backuprules.LastBackup {
+// so good counts instead. One with a flaw never counts.
+func countedBackup(s, good backup.Snapshot) (last backuprules.LastBackup) {
 	if !s.Marked() {
 		good = s
 	}
-	last, _ := lastBackup(good, nil)
-	if s.Marked() {
+	if good.Flaw == "" {
+		last, _ = lastBackup(good, nil)
+	}
+	if s.Marked() || s.Flaw != "" {
 		last.Cluster, last.MarkedAt = s.Cluster, s.Time
 	}
 	return last

@@ -46,8 +46,7 @@ type LogUploader struct {
 	// CheckEvery is the interval between two checks of the store. Default: backuprules.CheckEvery.
 	CheckEvery time.Duration
 
-	gap      backuprules.Gap
-	renewals backuprules.Renewals
+	gap backuprules.Gap
 	// times has the notes for the task that ends with taskEnded. They outlast its attempts.
 	times     *logTimes
 	taskEnded <-chan struct{}

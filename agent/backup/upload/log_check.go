@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/host/sleep"
@@ -27,16 +26,14 @@ func (u *logUpload) ensureBase(ctx context.Context, check *backup.LogCheck, end 
 	if err == nil && stock.Restorable() || ctx.Err() != nil {
 		return err == nil, err
 	}
-	if !u.renewals.Allow(u.db.Cluster, time.Now()) {
+	if !u.renewals.allow(u.db.Cluster) {
 		return false, err
 	}
 	// A description that cannot be read must not prevent the uploads, so ignore that error.
-	u.recorded.Store(0) // the store can also lack the record of the cluster
-	b, err := u.uploadInTurn(ctx, u.db.Size)
+	b, err := u.renew(ctx, u.db.Cluster, u.db.Size)
 	if err != nil {
 		return false, err
 	}
-	u.renewals = u.renewals.Stored(u.db.Cluster, time.Now())
 	u.Report(ctx, b)
 	if b.Marked() {
 		return false, fmt.Errorf("the log needs a snapshot, but %s is marked", b.Name)
@@ -74,7 +71,7 @@ func (u *logUpload) watch(ctx context.Context, r backup.LogRange, check *backup.
 			continue
 		}
 		u.Agent.LogChecked(model.LogCheck{Lost: model.LostFiles{Cluster: u.db.Cluster, What: stock.Lacks(), Newest: !stock.Restorable()}})
-		if u.renewals.Allow(u.db.Cluster, time.Now()) || u.isReplaced(ctx, r) {
+		if u.renewals.allow(u.db.Cluster) || u.isReplaced(ctx, r) {
 			return lostError{r, stock.Lacks()}
 		}
 	}

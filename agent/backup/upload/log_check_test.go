@@ -71,6 +71,9 @@ func TestLogLosesFiles(t *testing.T) {
 		"the snapshots":                 {func(l *logLab, _ []string) { l.move("snapshots") }, "a snapshot", true},
 		"a segment after the snapshot":  {func(l *logLab, all []string) { l.ok(os.Remove(all[len(all)-2])) }, "the entries", true},
 		"the last segment":              {func(l *logLab, all []string) { l.ok(os.Remove(all[len(all)-1])) }, "the entries", true},
+		"the end of a segment":          {func(l *logLab, all []string) { l.ok(os.Truncate(all[len(all)-2], 20)) }, "the entries", true},
+		"the end of the snapshot":       {func(l *logLab, _ []string) { l.ok(os.Truncate(l.newestFile(".db"), 4096)) }, "4096 bytes instead of", true},
+		"the end of its description":    {func(l *logLab, _ []string) { l.ok(os.Truncate(l.newestFile(".json"), 9)) }, "description is damaged", true},
 		"a segment before the snapshot": {func(l *logLab, all []string) { l.ok(os.Remove(all[1])) }, "the entries", false},
 	} {
 		t.Run(name, func(t *testing.T) {

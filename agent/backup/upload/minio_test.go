@@ -85,7 +85,7 @@ func TestMinIO(t *testing.T) {
 }
 
 func (l minioLab) tryConditions() {
-	l.ok(l.store.TryConditionalWrite(l.ctx, l.id))
+	l.ok(l.store.TryEmergencyWrites(l.ctx, l.id))
 	if versions := got(l.Direct.ListObjectVersions(l.ctx, &s3.ListObjectVersionsInput{Bucket: aws.String(s3proc.Bucket)})); len(versions.Versions) != 1 {
 		l.Errorf("after the conditional write, the bucket has %d versions, want only the record", len(versions.Versions))
 	}

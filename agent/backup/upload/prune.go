@@ -48,6 +48,9 @@ func (b *Backups) prune(ctx context.Context, message string, run func(context.Co
 	if err != nil || ctx.Err() != nil {
 		b.pruned.Store(0)
 	}
+	if err != nil {
+		b.recorded.Store(0) // a rule of the bucket can have archived the record of the cluster
+	}
 	if deleted == 0 {
 		return err
 	}

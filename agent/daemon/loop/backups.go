@@ -48,11 +48,23 @@ func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task model.Backup
 		if err == nil {
 			a.pruneBackups(taskCtx, last.Cluster)
 		}
+		a.awaitBackup(taskCtx, next, sooner, err == nil)
+	}
+}
+
+// awaitBackup returns when the next attempt is due. If it watches, that is also when the store has lost the newest backup.
+func (a *Agent) awaitBackup(ctx context.Context, next <-chan time.Time, sooner signal, watches bool) {
+	for {
 		select {
-		case <-taskCtx.Done():
+		case <-time.After(backuprules.SnapshotCheckPause(a.opts.Policy.LogEvery)):
+			if !watches || a.deps.Backups.HasNewest(ctx) {
+				continue
+			}
+		case <-ctx.Done():
 		case <-next:
 		case <-sooner:
 		}
+		return
 	}
 }
 

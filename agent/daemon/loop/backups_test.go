@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,12 +25,14 @@ type store struct {
 	at    []time.Duration // when the uploads began, as the time since the start of the test
 	began time.Time
 	fail  int // how many uploads fail, counted from the first one
+	lost  atomic.Bool
 }
 
 func (s *store) Newest(context.Context, model.ClusterID) (model.FoundBackup, error) {
 	return model.FoundBackup{}, nil
 }
 
+func (s *store) HasNewest(context.Context) bool                     { return !s.lost.Swap(false) }
 func (*store) Prunes() bool                                         { return false }
 func (*store) InDirectory() bool                                    { return false }
 func (*store) Review(context.Context, model.Evidence) (bool, error) { return true, nil }
@@ -94,6 +97,21 @@ func TestMakeBackups(t *testing.T) {
 		if last := time.Unix(int64(got["quorumd_backup_last_timestamp_seconds"]), 0).Sub(began).Truncate(time.Minute); last != 23*time.Minute ||
 			got["quorumd_backup_last_size_bytes"] != 5 || got["quorumd_backup_failures_total"] != 2 {
 			t.Errorf("the metrics are %v, with the last backup after %s; want 2 failures, and a last backup of 5 bytes after 23m", got, last)
+		}
+	})
+}
+
+func TestLostBackupIsReplacedSoon(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w, s := newWorld(), &store{began: time.Now()}
+		w.leader, w.cfg.BackupEvery = 2, 24*time.Hour
+		w.more = func(p *Deps) { p.Backups, p.Peers = s, otherAgents{} }
+		_, stop := w.run(t, nil)
+		time.Sleep(59 * time.Minute)
+		s.lost.Store(true)
+		time.Sleep(time.Hour)
+		if stop(); !slices.Equal(s.at, []time.Duration{0, time.Hour}) {
+			t.Errorf("the backups began after %v, want one at once, and one a minute after the loss", s.at)
 		}
 	})
 }

@@ -258,6 +258,8 @@ type Backups interface {
 	// Backup uploads a snapshot if a backup is due, or if the task uploads only one. It returns the
 	// cluster's newest backup, which can be from another node.
 	Backup(ctx context.Context, task model.Backup) (backuprules.LastBackup, error)
+	// HasNewest reports false if the store shows that the backup that this agent reports cannot be restored.
+	HasNewest(ctx context.Context) bool
 	// History returns what the store knows about all clusters.
 	History(ctx context.Context) (model.History, error)
 	// Newest returns the newest backup of a cluster, or zero if there is none.

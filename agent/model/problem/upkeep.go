@@ -76,7 +76,7 @@ var (
 	UploadFails = LogLate.or(logLate+"[; {node} reports: {error}]", none)
 
 	BackupsLost = warning("BackupsLost", Uploads, firstSteps, storeLacks+"[; the newest writes are saved, but earlier moments can be lost]", decide("To see what is left, run", "quorumd backup verify")).
-			explained("Within the last hour, the agent that uploads the log has missed a segment or a snapshot in the backup store. It then begins a new range with a new snapshot, at most three times in six hours. The moments that needed the missing files cannot be restored.", "Find out what has deleted the files, for example a rule of the bucket or a new mount. Run `quorumd backup verify` and `quorumd backup list --log` to see what is left. If the warning says that the newest writes cannot be restored, run `quorumd backup now`.")
+			explained("Within the last hour, an agent has found a snapshot or a segment of the log missing, damaged or archived. It then makes a new snapshot, at most three times in six hours. The moments that needed the missing files cannot be restored.", "Find out what has changed the files, for example a rule of the bucket or a new mount. Run `quorumd backup verify` and `quorumd backup list --log` to see what is left. If the warning says that the newest writes cannot be restored, run `quorumd backup now`.")
 	NewestLost = BackupsLost.or(storeLacks+"[; the newest writes cannot be restored until the next snapshot]", decide("To make one, run", backupNow))
 
 	BackupKeyMissing = warning("BackupKeyMissing", Fails|Uploads, firstSteps, "{node} cannot decrypt the newest backups[, because it lacks the key {name}]", decide("Give all nodes the same keys (docs/encryption.md, If a key is missing)", "")).

@@ -20,6 +20,8 @@ const (
 // Stock is what the names in the store show about a range.
 type Stock struct {
 	HasBase bool
+	// Flawed describes the newest snapshot if it cannot be restored. The range then has no base.
+	Flawed string
 	// Newest has the holes between the newest base and the last upload. Older has those in the earlier part that
 	// this check has read.
 	Newest, Older []Hole
@@ -31,6 +33,8 @@ func (s Stock) Restorable() bool { return s.HasBase && len(s.Newest) == 0 }
 // Lacks describes what is missing, or is empty.
 func (s Stock) Lacks() string {
 	switch {
+	case s.Flawed != "":
+		return s.Flawed
 	case !s.HasBase:
 		return "a snapshot with which a replay of the log can begin"
 	case len(s.Newest) > 0:
@@ -39,6 +43,20 @@ func (s Stock) Lacks() string {
 		return s.Older[0].String()
 	}
 	return ""
+}
+
+// Unusable describes what a store lacks whose newest snapshot has a flaw.
+func Unusable(snapshot, flaw string) string {
+	return fmt.Sprintf("a snapshot in the place of %s (%s)", snapshot, flaw)
+}
+
+// SnapshotCheckPause returns the interval at which the agent that makes the backups looks for its newest snapshot. With the
+// log, that check only adds what the one of the log does not need.
+func SnapshotCheckPause(logEvery time.Duration) time.Duration {
+	if logEvery != 0 {
+		return restTurns * CheckEvery
+	}
+	return 2 * CheckEvery
 }
 
 // Watch is what an agent remembers from one check of a range to the next. It begins as zero.
@@ -85,7 +103,7 @@ func (r Rest) Turn(end uint64) (_ Rest, skip bool) {
 	return Rest{end: end, left: r.left - 1}, true
 }
 
-// An agent uploads at most MaxRenewals snapshots in RenewalPeriod because a range lacks a base.
+// An agent uploads at most MaxRenewals snapshots in RenewalPeriod because a range lacks a base, or the newest one has a flaw.
 const (
 	MaxRenewals   = 3
 	RenewalPeriod = 6 * time.Hour

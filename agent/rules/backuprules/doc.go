@@ -35,7 +35,8 @@
 // The agent that uploads the log lists the store in each [CheckEvery]. The names show whether the range has a base, and
 // a [Chain] of them shows each [Hole]. The agent reports writes as saved only while that [Stock] can restore them. If two
 // checks in a row miss a file ([Watch]), it begins a new range, as often as [Renewals] allows. While it uploads nothing,
-// it checks less often ([Rest]).
+// it checks less often ([Rest]). With or without the log, the agent that makes the snapshots also looks for the newest one
+// ([SnapshotCheckPause]). A file that is cut or archived counts as missing.
 //
 // # Segments (segment.go)
 //

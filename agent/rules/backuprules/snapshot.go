@@ -120,7 +120,7 @@ type LastBackup struct {
 	Bytes   int64
 	// Unchanged reports whether etcd still had the keys and users of an earlier backup, so none was uploaded.
 	Unchanged bool
-	// MarkedAt is the time of a later backup with a mark, or zero. It decides only when the next one is due. If all
+	// MarkedAt is the time of a later backup with a mark or a flaw, or zero. It decides only when the next one is due. If all
 	// backups are marked, the fields above are zero, except for Cluster.
 	MarkedAt time.Time
 	// Unrecorded is why the cluster could not be recorded in the store, or nil. Backups work without

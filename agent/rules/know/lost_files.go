@@ -16,7 +16,7 @@ type LostFiles struct {
 // LostFiles returns what each agent has last missed of this cluster's backups, the newest finding first.
 func (p *Pass) LostFiles() (all []LostFiles) {
 	add := func(by model.InstanceID, l model.LostFiles) {
-		if l.Cluster != 0 && l.Cluster == p.State.Log.Newest.Cluster {
+		if l.Cluster != 0 && l.Cluster == p.State.Backups.Newest.Cluster {
 			all = append(all, LostFiles{l, by})
 		}
 	}

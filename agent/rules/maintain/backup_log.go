@@ -63,13 +63,23 @@ func uploadsLog(p *know.Pass) bool {
 // SavedUntil returns the time up to which the store is known to have all writes, or zero. If an agent has found that
 // the store cannot restore the newest writes, all that was confirmed before that no longer counts.
 func SavedUntil(p *know.Pass) time.Time {
-	saved := model.LastOf(p.State.Log.Newest.Current, p.State.Backups.Newest.Current)
-	for _, l := range p.LostFiles() {
-		if l.Newest && p.View.SharesStore(l.By) && !saved.After(l.At) {
-			return time.Time{}
-		}
+	if saved := model.LastOf(p.State.Log.Newest.Current, p.State.Backups.Newest.Current); !isLostSince(p, saved) {
+		return saved
 	}
-	return saved
+	return time.Time{}
+}
+
+// NewestBackup returns the newest backup of this node's store, or zero if the store has lost files since.
+func NewestBackup(p *know.Pass) model.KnownBackup {
+	if newest := p.State.Backups.Newest; !isLostSince(p, newest.Current) {
+		return newest
+	}
+	return model.KnownBackup{}
+}
+
+// isLostSince reports whether an agent has found at a time or later that the store cannot restore the newest writes.
+func isLostSince(p *know.Pass, at time.Time) bool {
+	return slices.ContainsFunc(p.LostFiles(), func(l know.LostFiles) bool { return l.Newest && p.View.SharesStore(l.By) && !at.After(l.At) })
 }
 
 // SavedLocally reports whether the store of any agent is on a disk of its own machine.

@@ -37,3 +37,17 @@ func TestLostFiles(t *testing.T) {
 		}
 	}
 }
+
+// TestLostSnapshot has no log. The second node must not show the age of a snapshot that the first one has missed.
+func TestLostSnapshot(t *testing.T) {
+	n, at := rulestest.BackupNode{First: model.Peer{BackupRole: model.BackupsWorking}}, 20*time.Second
+	n.First.Log.Lost = model.LostAge{Cluster: 9, Age: 5 * time.Second, What: "a snapshot", Newest: true}
+	for _, age := range []time.Duration{10 * time.Second, time.Second} {
+		n.Found = model.KnownBackup{Cluster: 9, Taken: rulestest.T0.Add(at - age), Current: rulestest.T0.Add(at - age)}
+		d, replaced := n.At(at), age == time.Second
+		i := slices.IndexFunc(d.Warnings, func(w model.Warning) bool { return w.Name == problem.BackupsLost.Name })
+		if i < 0 || d.NewestBackup.Taken.IsZero() == replaced || strings.Contains(d.Warnings[i].Detail, "the newest writes are saved") != replaced {
+			t.Errorf("a backup of %s ago: got %+v and the warnings %v; want a warning, and a backup: %t", age, d.NewestBackup, d.Warnings, replaced)
+		}
+	}
+}

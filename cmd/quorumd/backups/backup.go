@@ -144,6 +144,9 @@ can be restored. With --log, it prints only these ranges, on standard output.`,
 		header, rows := []string{"NAME", "TIME (UTC)", "SIZE", "ETCD", "VOTERS", "DATA", "FINAL"}, make([][]string, len(list))
 		for i, s := range list {
 			WarnIfMarked(a.UI, s)
+			if s.Flaw != "" {
+				a.UI.Say("warning: %s cannot be restored, because %s", cli.Clean(s.Name), s.Flaw)
+			}
 			rows[i] = []string{s.Name, s.Time.UTC().Format(time.DateTime), model.Megabytes(s.Size), s.Etcd, strconv.Itoa(len(s.Voters)), string(s.Standing()), yesOrNo(s.Final)}
 		}
 		if slices.ContainsFunc(list, backup.Snapshot.Compressed) { // scripts can expect FINAL to be the last column

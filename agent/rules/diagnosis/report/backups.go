@@ -97,7 +97,7 @@ func lostFilesWarning(p *know.Pass, w *warn.List) {
 		return
 	}
 	lost := problem.BackupsLost
-	if l.Newest && p.View.SharesStore(l.By) && !p.State.Log.Newest.Current.After(l.At) {
+	if l.Newest && p.View.SharesStore(l.By) && !model.LastOf(p.State.Log.Newest.Current, p.State.Backups.Newest.Current).After(l.At) {
 		lost = problem.NewestLost
 	}
 	w.Add(lost, minutes(p.Now.Sub(l.At)), say.Node(l.By), say.Name(l.What))
