@@ -53,7 +53,7 @@ func backupRights(c config.Config, a arns) []object {
 	if a.ownBucket { // S3 reports a missing object only to a role that may list the bucket
 		rights[1] = rights[1].with(nil, "Condition")
 	}
-	if c.Backup.Keep.On() {
+	if c.Backup.Retention().On() {
 		rights = append(rights, object{
 			{key: "Sid", value: "DeleteOldBackups"},
 			{key: "Effect", value: "Allow"},

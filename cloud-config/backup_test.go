@@ -11,9 +11,9 @@ import (
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 )
 
-// withoutRetention removes the retention from the configuration of a deployment.
+// withoutRetention turns the retention off in the configuration of a deployment.
 func withoutRetention(configuration []byte) []byte {
-	return regexp.MustCompile(`(?m)^  keep.*\n`).ReplaceAll(configuration, nil)
+	return regexp.MustCompile(`(?m)(^  keep.*\n)+`).ReplaceAll(configuration, []byte("  keep: 0\n"))
 }
 
 // TestRetentionInTemplates checks each format with and without a retention. Only with it, the nodes
@@ -21,8 +21,8 @@ func withoutRetention(configuration []byte) []byte {
 func TestRetentionInTemplates(t *testing.T) {
 	for _, on := range []bool{false, true} {
 		o := cloudconfig.Options{Group: "payments", Config: []byte("\nbackup:\n  url: s3://payments-backups/etcd\n")}
-		if on {
-			o.Config = append(o.Config, "  keep_weekly: 52\n"...)
+		if !on {
+			o.Config = append(o.Config, "  keep: 0\n"...)
 		}
 		check := func(what, text string, hasBucket bool) {
 			t.Helper()

@@ -96,7 +96,7 @@ func renderCloudFormation(o Options, userData string, c config.Config) ([]byte, 
 	if bucket != "" {
 		s.parameters = append(s.parameters, bucketParameters()...)
 		s.conditions = append(s.conditions, pair{key: "HasNewBucket", value: equals("CreateBackupBucket", "true")})
-		s.resources = append(s.resources, pair{key: "BackupBucket", value: backupBucket(bucket, prefix, "Retain", c.Backup.Keep)})
+		s.resources = append(s.resources, pair{key: "BackupBucket", value: backupBucket(bucket, prefix, "Retain", c.Backup.Retention())})
 	}
 	if a.ownBucket { // another bucket can have a policy of the operator
 		s.resources = s.resources.with(sub(bucket), "BackupBucket", "Properties", "BucketName")

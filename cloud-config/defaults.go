@@ -2,7 +2,6 @@ package cloudconfig
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -50,7 +49,7 @@ func (o Options) withDefaults(f Format) Options {
 	}
 	if !isSet(from, "backup.url") {
 		add = append(append(add, setting{"backup.url", unnamed.backupURL()}), backupSettings...)
-		if !c.Backup.Keep.On() && !isSet(from, "backup.keep") {
+		if c.Backup.Retention().IsDefault {
 			add = append(add, retention...)
 		}
 	}
@@ -108,19 +107,9 @@ func lacks(c config.Config, from config.Provenance, f Format) (all []string) {
 	bucket, _ := backupLocation(c)
 	add(c.Policy().TLSUndecided, "", "a new cluster does not start until you set certificates.ca, or choose 'etcd.tls: off' (docs/tls.md)")
 	add(true, "backup.url", "the cluster has no backups: set backup.url (docs/backups.md)")
-	add(c.Backup.URL != "" && !c.Backup.Keep.On(), "backup.keep", NoRetention())
 	add(onAWS && bucket != "" && !c.Backup.Encryption.On() && !c.Backup.AllowPlainText, "backup.kms_key",
 		"each read-only role of the account could read the backups: set backup.kms_key (docs/encryption.md)")
 	add(onAWS && c.Certificates.CA != "", "certificates.kms_key", "each read-only role of the account can read the CA's key: set certificates.kms_key (docs/security.md)")
 	add(onAWS && !f.wholeGroup(), volumeKey, "etcd's data ends with each instance: give it a volume, and set etcd.volume (docs/groups.md)")
 	return all
-}
-
-// NoRetention returns the warning for a store from which nothing deletes old backups.
-func NoRetention() string {
-	var lines []string
-	for _, s := range retention {
-		lines = append(lines, strings.TrimSpace(s.line()))
-	}
-	return fmt.Sprintf("no old backup is deleted: to thin them out, set %s (docs/backups.md)", strings.Join(lines, ", "))
 }

@@ -58,7 +58,7 @@ func TestTemplateKeepsChoices(t *testing.T) {
 		{config: files, holds: func(c config.Config) bool { return c.Certificates.CA == "" }},
 		{config: "certificates: {ca: /mine, kms_key: ''}", holds: func(c config.Config) bool { return c.Certificates.CA == "/mine" && c.Certificates.KMSKey == "" }},
 		{config: "backup.url: ''", holds: func(c config.Config) bool { return c.Backup.URL == "" }},
-		{config: "backup.keep: 0", holds: func(c config.Config) bool { return c.Backup.URL != "" && !c.Backup.Keep.On() }},
+		{config: "backup.keep: 0", holds: func(c config.Config) bool { return c.Backup.URL != "" && !c.Backup.Retention().On() }},
 		{config: "backup.url: s3://mine/etcd", holds: func(c config.Config) bool { return !c.Backup.Keep.On() && !c.Backup.Log.On() && c.Backup.KMSKey != "" }},
 		{config: "backup: {url: s3://mine, kms_key: alias/mine}", holds: func(c config.Config) bool { return c.Backup.KMSKey == "alias/mine" }},
 		{config: "backup: {url: s3://mine, aes256: true}", holds: func(c config.Config) bool { return c.Backup.KMSKey == "" }},
@@ -77,7 +77,7 @@ func TestNotesNameWhatIsMissing(t *testing.T) {
 	for text, want := range map[string][]string{
 		"":     {"certificates.ca", "backup.url", "etcd.volume"},
 		worker: nil,
-		"certificates.ca: /ca\nbackup.url: s3://mine\n": {"backup.keep", "backup.kms_key", "certificates.kms_key", "etcd.volume"},
+		"certificates.ca: /ca\nbackup.url: s3://mine\n": {"backup.kms_key", "certificates.kms_key", "etcd.volume"},
 		string(complete): {"only a template"},
 		string(stacks.WithKey(complete, stacks.Key(d))): nil,
 	} {

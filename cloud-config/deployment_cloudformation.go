@@ -82,7 +82,7 @@ func (p plan) baseStack() stack {
 		parameters:  bucketParameters(),
 		conditions:  object{{key: "HasNewBucket", value: equals("CreateBackupBucket", "true")}},
 		resources: object{
-			{key: "BackupBucket", value: backupBucket(p.Bucket(), backupPrefix, "RetainExceptOnCreate", p.config.Backup.Keep)},
+			{key: "BackupBucket", value: backupBucket(p.Bucket(), backupPrefix, "RetainExceptOnCreate", p.config.Backup.Retention())},
 			{key: "SecretsKey", value: stackKey(keyDescription+p.Name, "RetainExceptOnCreate"), note: "The backups and the CA need this key, so it stays when the stack is deleted."},
 			{key: "Image", value: resource("AWS::SSM::Parameter", object{
 				{key: "Name", value: p.ImageParameter()},

@@ -178,7 +178,7 @@ func (p plan) terraformCluster() []byte {
 	return p.fill(clusterText, values{
 		"Module": p.Module, "NewZone": p.Zone == "", "ZoneID": zone, "DNSName": p.DNSName,
 		"Bucket":          p.Bucket(),
-		"BucketResources": terraformGroup{isDeployment: true, isModule: p.Module, uploadsBinary: p.BinaryURL == "", hasOwnPart: p.bundle != nil}.bucket(p.config.Backup.Keep),
+		"BucketResources": terraformGroup{isDeployment: true, isModule: p.Module, uploadsBinary: p.BinaryURL == "", hasOwnPart: p.bundle != nil}.bucket(p.config.Backup.Retention()),
 		"Upload":          p.BinaryURL == "", "BinaryKey": p.binaryKey(), "BinaryFile": BinaryFile,
 		"Own": p.bundle != nil, "BundleKey": p.bundle.In(bundleDir), "BundleFile": BundleFile,
 		"AgentConfig": configuration, "Groups": groups, "Ports": ports, "Unchanged": strings.Join(sums, ",\n        "),

@@ -108,7 +108,7 @@ func (g terraformGroup) render(o Options, c config.Config) ([]byte, error) {
 	}
 	bucket, _ := backupLocation(c)
 	return values{
-		"HasBucket": g.hasBucket, "Bucket": bucket, "BucketResources": g.bucket(c.Backup.Keep), "KeyDescription": keyDescription,
+		"HasBucket": g.hasBucket, "Bucket": bucket, "BucketResources": g.bucket(c.Backup.Retention()), "KeyDescription": keyDescription,
 		"HasConfig": g.configuration != "", "Config": g.configuration,
 		"Deployment": g.isDeployment, "Module": g.isModule, "Upload": g.uploadsBinary, "Own": g.hasOwnPart,
 		"HasDisks": g.disks != nil, "Disks": terraformDisks(g.disks), "Volume": c.Etcd.Volume != "", "XenTypes": xenTypes,

@@ -13,6 +13,8 @@ import (
 // BreaksOfRunning is like [Store.Breaks], for a cluster that runs now. If it has returned, the lost data is that of
 // its last successor, and the restore has settled the earlier breaks.
 func (s *Store) BreaksOfRunning(ctx context.Context, cluster model.ClusterID) ([]model.Break, error) {
+	ctx, end := AsJob(ctx)
+	defer end()
 	all, err := s.Breaks(ctx, cluster)
 	if err != nil || model.OldestUnsettled(all).Cluster == 0 {
 		return all, err

@@ -69,7 +69,11 @@ func (s *Store) Tip(ctx context.Context, cluster model.ClusterID) (t Tip, _ erro
 
 // regularFiles leaves out the last data of nodes. It can be old, or have entries that were never committed.
 func regularFiles(found []file) []file {
-	return slices.DeleteFunc(slices.Clone(found), func(f file) bool { return !strings.HasPrefix(f.name, regularDir) })
+	isOther := func(f file) bool { return !strings.HasPrefix(f.name, regularDir) }
+	if !slices.ContainsFunc(found, isOther) {
+		return found
+	}
+	return slices.DeleteFunc(slices.Clone(found), isOther)
 }
 
 // RecordBreak ends the history of a tip, unless it has no files, or another agent has ended it since. lost is an entry

@@ -93,7 +93,7 @@ func TestEndOfHistoryStays(t *testing.T) {
 				must(t, err)
 				_, err = s.CutLog(ctx, 1, now, func() bool { return false })
 				must(t, err)
-				_, err = s.Thin(ctx, 1, Retention{Last: 2}, now, func() bool { return false })
+				_, err = s.Thin(ctx, 1, Retention{Last: 2}, now, func() bool { return false }, func() bool { return false })
 				must(t, err)
 			}
 			left, err := s.List(ctx, 1, 0)

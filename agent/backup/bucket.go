@@ -40,14 +40,15 @@ func (b *bucket) children(ctx context.Context, dir string) ([]file, error) {
 }
 
 func (b *bucket) listUpTo(ctx context.Context, prefix string, delimiter *string) ([]file, error) {
-	var out []file
+	var pages [][]file
 	err := b.pages(ctx, &s3.ListObjectsV2Input{Bucket: &b.name, Prefix: aws.String(b.key(prefix)), Delimiter: delimiter}, func(page []file) bool {
-		out = append(out, page...)
+		pages = append(pages, page)
 		return true
 	})
 	if err != nil {
 		return nil, err
 	}
+	out := slices.Concat(pages...)
 	slices.SortFunc(out, byName)
 	return out, nil
 }
@@ -64,9 +65,9 @@ func (b *bucket) pages(ctx context.Context, in *s3.ListObjectsV2Input, visit fun
 		if page.Name == nil && page.IsTruncated == nil {
 			return fmt.Errorf("s3://%s: invalid list: the response is not a list of objects", b.name)
 		}
-		var files []file
+		files := make([]file, 0, len(page.Contents))
 		for _, o := range page.Contents {
-			files = append(files, file{name: strings.TrimPrefix(aws.ToString(o.Key), b.key("")), changed: aws.ToTime(o.LastModified), size: aws.ToInt64(o.Size),
+			files = append(files, file{name: strings.Clone(strings.TrimPrefix(aws.ToString(o.Key), b.key(""))), changed: aws.ToTime(o.LastModified), size: aws.ToInt64(o.Size),
 				archived: o.StorageClass == types.ObjectStorageClassGlacier || o.StorageClass == types.ObjectStorageClassDeepArchive})
 		}
 		for _, dir := range page.CommonPrefixes {

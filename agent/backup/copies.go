@@ -18,11 +18,7 @@ func (s *Store) UploadCopy(ctx context.Context, r io.Reader, info Snapshot) (Sna
 // Copies returns the snapshots from UploadCopy, the newest first. For cluster 0, it returns those of all clusters.
 // If some descriptions cannot be read, it returns the other snapshots, and an error.
 func (s *Store) Copies(ctx context.Context, cluster model.ClusterID) (copies []Snapshot, unread error) {
-	dir := finalDir
-	if cluster != 0 {
-		dir += cluster.String() + "/"
-	}
-	found, err := s.files.list(ctx, dir)
+	found, err := s.files.list(ctx, below(finalDir, cluster))
 	if err != nil {
 		return nil, fmt.Errorf("list snapshots: %w", err)
 	}

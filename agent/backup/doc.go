@@ -9,6 +9,7 @@
 //	snapshots/<cluster id>/<revision>-<random>.json   its description, written last
 //	snapshots/<cluster id>/<revision>-<random>.confirmed
 //	                                                  a later comparison has confirmed its data
+//	snapshots/<cluster id>/<revision>-<random>.failed a test could not restore it
 //	final/<cluster id>/...                            the last snapshots of nodes whose
 //	                                                  data ends with their instance, and disputed copies
 //	final/<cluster id>/break-<number>.json            the data went back; names the files from before
@@ -30,7 +31,7 @@
 // never overwrites a snapshot. It replaces a description only if etcd runs again after the final
 // snapshot, or to change its [Mark]. Only [Store.Prune] deletes snapshots, and in final/ only for a [PlainPlan].
 //
-// In a directory on etcd's disk, snapshots and segments stop at etcd's reserve (room.go).
+// In a directory on a local disk, snapshots and segments stop at a reserve (room.go).
 //
 // # S3
 //

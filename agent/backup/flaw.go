@@ -19,6 +19,7 @@ const failedSuffix = ".failed"
 // MarkFailed records that a restore from a snapshot has found damage or wrong data. That is a flaw of the snapshot, so
 // the agent that makes the backups replaces it. An operator can still restore it.
 func (s *Store) MarkFailed(ctx context.Context, name string) error {
+	defer s.ListAgain(ctx)
 	if err := s.files.write(ctx, name+failedSuffix, strings.NewReader("A test has failed to restore this backup.\n")); err != nil {
 		return fmt.Errorf("store that backup %s has failed its test: %w", name, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io/fs"
 	"maps"
 	"slices"
@@ -143,17 +144,27 @@ func (s *Store) WithoutSuccessor(ctx context.Context, ids []model.ClusterID) ([]
 
 // byCluster sorts files by the cluster whose id follows the directory in their names. It ignores
 // all other files.
-func byCluster(files []file) map[model.ClusterID][]file {
+func byCluster(lists ...[]file) map[model.ClusterID][]file {
 	all := map[model.ClusterID][]file{}
-	for _, f := range files {
-		_, rest, _ := strings.Cut(f.name, "/")
-		word, _, _ := strings.Cut(rest, "/")
-		word = strings.TrimSuffix(strings.TrimSuffix(word, recordSuffix), announceSuffix)
-		if id, err := model.ParseID[model.ClusterID](word); err == nil && id != 0 && id.String() == word {
-			all[id] = append(all[id], f)
+	for _, files := range lists {
+		for len(files) > 0 {
+			word, n := clusterWord(files[0]), 1
+			for n < len(files) && clusterWord(files[n]) == word {
+				n++
+			}
+			if id, err := model.ParseID[model.ClusterID](word); err == nil && id != 0 && id.String() == word {
+				all[id] = slices.Concat(all[id], files[:n])
+			}
+			files = files[n:]
 		}
 	}
 	return all
+}
+
+func clusterWord(f file) string {
+	_, rest, _ := strings.Cut(f.name, "/")
+	word, _, _ := strings.Cut(rest, "/")
+	return strings.TrimSuffix(strings.TrimSuffix(word, recordSuffix), announceSuffix)
 }
 
 // historyCache has the clusters that History has read, with the files that they had then. A store
@@ -164,8 +175,18 @@ type historyCache struct {
 }
 
 type cachedCluster struct {
-	files   []file
+	files   uint64 // see sumOf
 	cluster model.StoredCluster
+}
+
+var filesSeed = maphash.MakeSeed()
+
+// sumOf returns a number that changes with the files. They need too much memory to be kept.
+func sumOf(files []file) (sum uint64) {
+	for _, f := range files {
+		sum += maphash.Comparable(filesSeed, file{f.name, f.changed.UTC(), f.size, f.archived})
+	}
+	return sum
 }
 
 // History reads what the store knows about all clusters. A file that cannot be read is reported
@@ -182,15 +203,19 @@ func (s *Store) History(ctx context.Context) (model.History, error) {
 func (s *Store) allFiles(ctx context.Context) (map[model.ClusterID][]file, error) {
 	// List the successors first. A cluster that starts between two requests then has its record or its
 	// backups in the result.
-	var files []file
+	var lists [][]file
 	for _, dir := range []string{successorDir, clusterDir, regularDir, finalDir} {
-		found, err := s.files.list(ctx, dir)
+		list := s.files.list
+		if dir == regularDir {
+			list = func(ctx context.Context, _ string) ([]file, error) { return s.regularOf(ctx, 0) }
+		}
+		found, err := list(ctx, dir)
 		if err != nil {
 			return nil, fmt.Errorf("list %s/%s: %w", s.url, dir, err)
 		}
-		files = append(files, found...)
+		lists = append(lists, found)
 	}
-	return byCluster(files), nil
+	return byCluster(lists...), nil
 }
 
 // linkedHistory reads the clusters with these files, and the successors as they are stored.
@@ -227,7 +252,7 @@ func (s *Store) cachedCluster(ctx context.Context, id model.ClusterID, files []f
 	c.mu.Lock()
 	old, found := c.clusters[id]
 	c.mu.Unlock()
-	if found && slices.EqualFunc(old.files, files, func(a, b file) bool { return a.name == b.name && a.changed.Equal(b.changed) }) {
+	if found && old.files == sumOf(files) {
 		return old.cluster, nil
 	}
 	cluster, newest := s.readCluster(ctx, id, files)
@@ -242,7 +267,7 @@ func (s *Store) cachedCluster(ctx context.Context, id model.ClusterID, files []f
 	if cluster.Damaged == "" && cluster.Successor.Cluster != 0 && !mayRunAgain {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.clusters[id] = cachedCluster{files, cluster}
+		c.clusters[id] = cachedCluster{sumOf(files), cluster}
 	}
 	return cluster, nil
 }

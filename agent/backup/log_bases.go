@@ -14,7 +14,7 @@ import (
 // After an error, the sequence ends.
 func (s *Store) Bases(ctx context.Context, r LogRange, upTo int64, backward bool) iter.Seq2[Snapshot, error] {
 	return func(yield func(Snapshot, error) bool) {
-		found, err := s.files.list(ctx, regularDir+r.Cluster.String()+"/")
+		found, err := s.regularOf(ctx, r.Cluster)
 		var first int64 // the revision of the first mark
 		if err == nil {
 			err = s.walk(ctx, r, r.Start.Last.Index, few, func(g Segment) bool { first = g.Last.Revision; return first == 0 })

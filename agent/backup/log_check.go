@@ -94,11 +94,7 @@ func (g Segment) mayBeWhole() bool { return g.file.size > 0 && !g.file.archived 
 // newestBase returns zero if there is none. A newer snapshot with a flaw counts as the base, because a restore would choose it.
 // It returns the error of a description only if it finds no other base.
 func (c *LogCheck) newestBase(ctx context.Context) (_ Snapshot, unread error) {
-	var found []file
-	err := c.store.files.sorted(ctx, regularDir+c.r.Cluster.String()+"/", c.after, many, func(f file) bool {
-		found = append(found, f)
-		return true
-	})
+	found, err := c.list(ctx)
 	if err != nil {
 		return Snapshot{}, fmt.Errorf("list snapshots: %w", err)
 	}
@@ -127,6 +123,18 @@ func (c *LogCheck) newestBase(ctx context.Context) (_ Snapshot, unread error) {
 		}
 	}
 	return Snapshot{}, unread
+}
+
+// list returns the files of the snapshots that follow c.after.
+func (c *LogCheck) list(ctx context.Context) (found []file, _ error) {
+	if c.after == "" {
+		return c.store.regularOf(ctx, c.r.Cluster)
+	}
+	err := c.store.files.sorted(ctx, below(regularDir, c.r.Cluster), c.after, many, func(f file) bool {
+		found = append(found, f)
+		return true
+	})
+	return found, err
 }
 
 // passOver lets the next list begin after the files that come before a base. found is sorted.

@@ -49,6 +49,13 @@ func (n *namesOnly) sorted(ctx context.Context, dir, after string, expected batc
 	return nil
 }
 
+func (n *namesOnly) list(ctx context.Context, prefix string) ([]file, error) {
+	if strings.HasPrefix(prefix, regularDir) {
+		n.requests++
+	}
+	return n.storage.list(ctx, prefix)
+}
+
 func (n *namesOnly) open(ctx context.Context, name string) (io.ReadCloser, error) {
 	n.requests++
 	return n.storage.open(ctx, name)

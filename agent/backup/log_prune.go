@@ -98,13 +98,16 @@ func (s *Store) keepBases(ctx context.Context, cluster model.ClusterID, backups 
 			if next.Equal(day) || e.apart || e.marked || !r.SharesHistory(e.Name) {
 				continue
 			}
-			if !r.ForRules().IsBase(backuprules.Backup{Time: e.taken, Index: s.indexOf(ctx, e.Name)}) {
+			if !r.ForRules().IsBase(backuprules.Backup{Time: e.taken, Index: e.index}) {
 				continue
 			}
-			if day = next; !slices.Contains(e.Keep, KeepLog) {
+			if !slices.Contains(e.Keep, KeepLog) {
 				e.Keep = append(e.Keep, KeepLog)
 			}
-			if s.indexOf(ctx, e.Name) >= r.End.Last.Index {
+			if e.flawed {
+				continue
+			}
+			if day = next; e.index >= r.End.Last.Index {
 				break // later snapshots have no entries to replay
 			}
 		}

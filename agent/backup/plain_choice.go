@@ -23,6 +23,8 @@ func (s *Store) CheckPlain(ctx context.Context, cluster model.ClusterID) error {
 	if !s.needsChoice || s.keys.Encrypts() || s.hadPlain.Load() || s.Local(ctx) {
 		return nil
 	}
+	ctx, end := AsJob(ctx)
+	defer end()
 	found, err := s.filesOf(ctx, 0)
 	if err != nil {
 		return err

@@ -85,9 +85,9 @@ func (s *Store) PlanPlain(ctx context.Context, in *Store, replacement Snapshot) 
 		return p, err
 	}
 	for id, found := range files {
-		stored := timesOf(found)
+		stored := maps.Collect(bySnapshot(found))
 		for _, name := range plainSnapshots(found) {
-			e := in.plainEntry(ctx, name, stored, replacement)
+			e := in.plainEntry(ctx, name, stored[name], replacement)
 			if !slices.Contains(own, id) {
 				e.Keep = []Keep{KeepForeign}
 			} else if name == confirmed {
@@ -135,13 +135,11 @@ func (s *Store) onlyConfirmed(ctx context.Context, in *Store, files []file, repl
 	return in.newestConfirmed(ctx, files), err
 }
 
-// plainEntry describes a plain snapshot. stored has the times of the store's files.
-func (s *Store) plainEntry(ctx context.Context, name string, stored map[string]time.Time, replacement Snapshot) *Entry {
-	e := &Entry{Name: name, Keep: []Keep{}}
-	for _, suffix := range append([]string{manifestSuffix}, dataSuffixes...) {
-		if at, exists := stored[name+suffix]; exists {
-			e.files, e.Time = append(e.files, name+suffix), at
-		}
+// plainEntry describes a plain snapshot with these files.
+func (s *Store) plainEntry(ctx context.Context, name string, own []file, replacement Snapshot) *Entry {
+	e := &Entry{Name: name, Keep: []Keep{}, files: own}
+	for _, f := range own {
+		e.Time = model.LastOf(e.Time, f.changed)
 	}
 	switch info, err := s.description(ctx, name); {
 	case errors.Is(err, fs.ErrNotExist):

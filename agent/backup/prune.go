@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -32,7 +33,8 @@ func (p Plan) ToDelete() Plan {
 // The backups of the cluster and of its predecessors count as one series, so a recovery does not
 // leave a whole set of backups behind. Of each cluster, the newest good backup stays, because a
 // recovery can lose writes that only this backup has. The cluster's newest confirmed backup also stays,
-// because the next comparison can mark all later ones. The plan never has a file outside snapshots/.
+// because the next comparison can mark all later ones. The plan never has a file outside snapshots/, or
+// one to which the default retention does not apply.
 func (s *Store) Plan(ctx context.Context, cluster model.ClusterID, r Retention, now time.Time) (Plan, error) {
 	if !r.On() {
 		return nil, errors.New("no retention is set")
@@ -62,7 +64,8 @@ func (s *Store) Plan(ctx context.Context, cluster model.ClusterID, r Retention, 
 		if id == cluster {
 			confirmed = s.newestConfirmed(ctx, all.currentFiles(files[id]))
 		}
-		backups, err := s.entriesAcross(ctx, files[id], all)
+		subject := subjectTo(r, files[id])
+		backups, err := s.entriesAcross(ctx, subject, all)
 		if err != nil {
 			return nil, err
 		}
@@ -85,12 +88,29 @@ func (s *Store) Plan(ctx context.Context, cluster model.ClusterID, r Retention, 
 			return nil, err
 		}
 		plan = append(plan, backups...)
-		plan = append(plan, remains(files[id], lastStored(files[cluster], now).Add(-leftoverAge))...)
+		plan = append(plan, remains(subject, lastStored(files[cluster], now).Add(-leftoverAge))...)
 	}
 	slices.SortStableFunc(plan, func(a, b *Entry) int { return cmp.Or(b.Time.Compare(a.Time), strings.Compare(b.Name, a.Name)) })
 	retain(r, plan)
 	s.described.keepOnly(plan)
 	return plan, nil
+}
+
+// expiringSign begins the random part of the names that were given under the default retention. No other name has it.
+// So a list shows these backups, however many older ones the store has, and also in a copy of the store.
+const expiringSign = "0"
+
+// subjectTo returns the files to which a retention applies.
+func subjectTo(r Retention, found []file) (subject []file) {
+	if !r.IsDefault {
+		return found
+	}
+	for name, own := range bySnapshot(found) {
+		if strings.Contains(name, "-"+expiringSign) && uploadPattern.MatchString(name) {
+			subject = append(subject, own...)
+		}
+	}
+	return subject
 }
 
 // lineage returns a cluster, and those of its predecessors that provably belonged to the same
@@ -146,20 +166,15 @@ func (s *Store) entriesAcross(ctx context.Context, files []file, all breaks) (en
 
 // entriesOf returns the regular backups among the files of one history.
 func (s *Store) entriesOf(ctx context.Context, files []file) ([]*Entry, error) {
-	stored, confirmed := timesOf(files), confirmedAmong(files)
 	var all []*Entry
 	var g errgroup.Group
 	g.SetLimit(parallelReads)
-	for _, name := range completeSnapshots(files, false) {
-		if !strings.HasPrefix(name, regularDir) {
+	for name, own := range bySnapshot(files) {
+		description := withSuffix(own, name, manifestSuffix)
+		if description == nil || withSuffix(own, name, contentSuffixes...) == nil || !strings.HasPrefix(name, regularDir) || !namePattern.MatchString(name) {
 			continue
 		}
-		e := &Entry{Name: name, Keep: []Keep{}, stored: stored[name+manifestSuffix], files: []string{name + manifestSuffix}}
-		for _, suffix := range dataSuffixes {
-			if _, exists := stored[name+suffix]; exists {
-				e.files = append(e.files, name+suffix)
-			}
-		}
+		e := &Entry{Name: name, Keep: []Keep{}, summary: summary{stored: description.changed}, files: own}
 		all = append(all, e)
 		if !s.described.fill(e) {
 			g.Go(func() error { s.describe(ctx, e); return ctx.Err() })
@@ -169,7 +184,9 @@ func (s *Store) entriesOf(ctx context.Context, files []file) ([]*Entry, error) {
 		return nil, fmt.Errorf("read %s: %w", s.url, err)
 	}
 	for _, e := range all {
-		e.marked = e.marked && !confirmed[e.Name]
+		e.marked = e.marked && withSuffix(e.files, e.Name, confirmedSuffix) == nil
+		hasSize := func(f file) bool { return e.size == 0 || f.size == e.size }
+		e.flawed = !slices.ContainsFunc(e.files, hasSize) || withSuffix(e.files, e.Name, failedSuffix) != nil
 	}
 	correctTimes(slices.DeleteFunc(slices.Clone(all), func(e *Entry) bool { return e.apart }))
 	return all, nil
@@ -186,8 +203,7 @@ func (s *Store) describe(ctx context.Context, e *Entry) {
 		e.setApart(KeepUnreadable)
 		return
 	}
-	e.Time, e.taken, e.marked = info.Time, info.Time, info.Marked()
-	s.indexes.set(e.Name, info.Index)
+	e.Time, e.summary = info.Time, summary{e.stored, info.Time, info.Index, info.storedSize(), info.Marked(), info.Manual}
 	if info.Final { // an operator has moved it here
 		e.setApart(KeepFinal)
 		return
@@ -196,29 +212,18 @@ func (s *Store) describe(ctx context.Context, e *Entry) {
 }
 
 // uploadPattern matches exactly the names that Upload gives to regular backups.
-var uploadPattern = regexp.MustCompile(`^snapshots/[0-9a-f]{1,16}/[0-9]{20}-[a-z2-7]{8}$`)
+var uploadPattern = regexp.MustCompile(`^snapshots/[0-9a-f]{1,16}/[0-9]{20}-[0a-z2-7][a-z2-7]{7}$`)
 
 // remains returns the snapshots without a description that were stored before a time. They are left
 // if an agent ends in the middle of an upload or of a deletion.
 func remains(files []file, before time.Time) (found []*Entry) {
-	described := map[string]bool{}
-	for _, f := range files {
-		if name, ok := strings.CutSuffix(f.name, manifestSuffix); ok {
-			described[name] = true
+	for name, own := range bySnapshot(files) {
+		data := withSuffix(own, name, dataSuffixes...)
+		if data == nil || withSuffix(own, name, manifestSuffix) != nil || !uploadPattern.MatchString(name) {
+			continue
 		}
-	}
-	byName := map[string]*Entry{}
-	for _, f := range files {
-		for _, suffix := range dataSuffixes {
-			name, ok := strings.CutSuffix(f.name, suffix)
-			if !ok || described[name] || !f.changed.Before(before) || !uploadPattern.MatchString(name) {
-				continue
-			}
-			if byName[name] == nil {
-				byName[name] = &Entry{Name: name, Time: f.changed, Keep: []Keep{}, Incomplete: true}
-				found = append(found, byName[name])
-			}
-			byName[name].files = append(byName[name].files, f.name)
+		if !slices.ContainsFunc(own, func(f file) bool { return !f.changed.Before(before) }) {
+			found = append(found, &Entry{Name: name, Time: data.changed, Keep: []Keep{}, Incomplete: true, files: own})
 		}
 	}
 	return found
@@ -255,8 +260,13 @@ func (s *Store) Prune(ctx context.Context, p Plan) (int, error) {
 			if failed.Err() != nil {
 				return context.Cause(failed)
 			}
-			for _, name := range e.files {
-				if err := s.files.remove(ctx, name); err != nil {
+			defer s.ListAgain(ctx)
+			s.indexes.forget(e.Name)
+			for _, suffix := range append([]string{manifestSuffix}, dataSuffixes...) {
+				if withSuffix(e.files, e.Name, suffix) == nil {
+					continue
+				}
+				if err := s.files.remove(ctx, e.Name+suffix); err != nil {
 					return fmt.Errorf("delete backup %s: %w", e.Name, err)
 				}
 			}
@@ -272,12 +282,16 @@ func (s *Store) Prune(ctx context.Context, p Plan) (int, error) {
 // reads only the new descriptions, also if the last one has timed out.
 type descriptions struct {
 	mu  sync.Mutex
-	all map[string]description
+	all map[string]summary
 }
 
-type description struct {
-	stored, taken time.Time
-	marked        bool
+// summary is what a retention needs of a description.
+type summary struct {
+	stored         time.Time // when the description was written, by the store's clock
+	taken          time.Time // the time in the description, without a correction
+	index          uint64
+	size           int64 // see Snapshot.storedSize
+	marked, manual bool
 }
 
 // fill completes an entry, and reports whether its description is known and has not changed.
@@ -288,7 +302,7 @@ func (d *descriptions) fill(e *Entry) bool {
 	if !found || !have.stored.Equal(e.stored) {
 		return false
 	}
-	e.Time, e.taken, e.marked = have.taken, have.taken, have.marked
+	e.Time, e.summary = have.taken, have
 	return true
 }
 
@@ -296,9 +310,9 @@ func (d *descriptions) add(e *Entry) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.all == nil {
-		d.all = map[string]description{}
+		d.all = map[string]summary{}
 	}
-	d.all[e.Name] = description{e.stored, e.Time, e.marked}
+	d.all[e.Name] = e.summary
 }
 
 func (d *descriptions) forget(name string) {
@@ -310,11 +324,9 @@ func (d *descriptions) forget(name string) {
 func (d *descriptions) keepOnly(p Plan) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	left := make(map[string]description, len(p))
+	planned := make(map[string]struct{}, len(p))
 	for _, e := range p {
-		if have, found := d.all[e.Name]; found {
-			left[e.Name] = have
-		}
+		planned[e.Name] = struct{}{}
 	}
-	d.all = left
+	maps.DeleteFunc(d.all, func(name string, _ summary) bool { _, found := planned[name]; return !found })
 }

@@ -24,6 +24,8 @@ const (
 	KeepHourly Keep = "hourly"
 	KeepDaily  Keep = "daily"
 	KeepWeekly Keep = "weekly"
+	// KeepManual is for a backup that an operator has made.
+	KeepManual Keep = "made by an operator"
 	// KeepNewest is for the good backup with the most writes of its cluster.
 	KeepNewest Keep = "newest of its cluster"
 	// KeepBreak is for the last good backup before the data of its cluster went back.
@@ -55,10 +57,10 @@ type Entry struct {
 	// Error is why the description cannot be read.
 	Error string `json:"error,omitempty"`
 
-	files  []string  // the description is first
-	stored time.Time // when the description was written, by the store's clock
-	taken  time.Time // the time in the description, without a correction
-	marked bool
+	summary
+	files []file
+	// flawed reports whether the backup is cut, or has failed a test. It is deleted no sooner for that, but takes no other's place.
+	flawed bool
 	// apart reports whether the backup stays without taking the place of another one.
 	apart bool
 }
@@ -104,6 +106,7 @@ func retain(r Retention, backups []*Entry) {
 		{why: KeepWeekly, length: 7 * 24 * time.Hour, left: r.Weekly}, // Truncate counts from a Monday
 	}
 	last := max(r.Last, minLast)
+	var newest time.Time // the ages count from it, so that an outage deletes nothing
 	for _, e := range backups {
 		if e.apart || e.Incomplete {
 			continue
@@ -111,15 +114,21 @@ func retain(r Retention, backups []*Entry) {
 		if last > 0 {
 			e.Keep = append(e.Keep, KeepLast)
 		}
+		if newest = model.LastOf(newest, e.Time); e.manual && newest.Sub(e.Time) < r.Manual {
+			e.Keep = append(e.Keep, KeepManual)
+		}
 		if e.marked {
 			continue
 		}
-		last--
+		if !e.flawed {
+			last--
+		}
 		for i := range periods {
 			p := &periods[i]
 			if begin := e.Time.Truncate(p.length); p.left > 0 && !begin.Equal(p.last) {
-				p.left, p.last = p.left-1, begin
-				e.Keep = append(e.Keep, p.why)
+				if e.Keep = append(e.Keep, p.why); !e.flawed {
+					p.left, p.last = p.left-1, begin
+				}
 			}
 		}
 	}

@@ -60,24 +60,29 @@ func (s *Store) Review(ctx context.Context, e model.Evidence) (r Reviewed, err e
 	}
 	s.reviews.mu.Lock()
 	defer s.reviews.mu.Unlock()
+	ctx, end := AsJob(ctx)
+	defer end()
 	found, err := s.currentFilesOf(ctx, e.Cluster) // the evidence says nothing about the data before a break
 	if err != nil {
 		return r, err
 	}
-	confirmed, changed := confirmedAmong(found), timesOf(found)
+	var unconfirmed []file
+	changed := map[string]time.Time{}
+	for name, own := range bySnapshot(found) {
+		if f := withSuffix(own, name, manifestSuffix); f != nil && withSuffix(own, name, confirmedSuffix) == nil {
+			unconfirmed, changed[name] = append(unconfirmed, own...), f.changed
+		}
+	}
 	before, open := s.reviews.open, map[string]reviewedFile{}
 	var mu sync.Mutex // guards r and open
 	var g errgroup.Group
 	g.SetLimit(parallelReads)
-	for _, name := range completeSnapshots(found, true) {
-		if confirmed[name] {
-			continue
-		}
+	for _, name := range completeSnapshots(unconfirmed, true) {
 		g.Go(func() error {
 			f, known := before[name]
 			var unread, unwritten error
-			if !known || !f.changed.Equal(changed[name+manifestSuffix]) {
-				f.changed = changed[name+manifestSuffix]
+			if !known || !f.changed.Equal(changed[name]) {
+				f.changed = changed[name]
 				f.snapshot, unread = s.description(ctx, name)
 			}
 			due := unread == nil && !sameStanding(f.snapshot, f.snapshot.judged(e))
@@ -127,6 +132,7 @@ func (s *Store) settle(ctx context.Context, name string, e model.Evidence) (Snap
 		err = s.Publish(ctx, want)
 	}
 	if err == nil && want.Confirmed {
+		defer s.ListAgain(ctx)
 		err = s.files.write(ctx, name+confirmedSuffix, strings.NewReader(confirmedNote))
 	}
 	if err != nil {

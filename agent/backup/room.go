@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path"
 	"slices"
@@ -12,18 +13,19 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/host/reserve"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// This file has what a store needs if it is a directory on etcd's disk.
+// This file has what a store needs if it is a directory on a disk of this machine.
 
-// writeData stores a snapshot or a segment of the log. In a directory, it stops at etcd's reserve.
+// writeData stores a snapshot or a segment of the log. In a directory, it stops at the reserve.
 func (s *Store) writeData(ctx context.Context, name string, r io.Reader, use model.DiskUse) error {
 	if segment, ok := r.(*bytes.Buffer); ok && strings.HasPrefix(name, logDir) {
 		s.sizes.set(name, int64(segment.Len()))
 	}
 	if d, ok := s.files.(directory); ok && s.reserve != nil {
-		d.guard = s.reserve(ctx).For(use)
+		d.guard = s.Guard(ctx).For(use)
 		return d.write(ctx, name, r)
 	}
 	return s.files.write(ctx, name, r)
@@ -35,7 +37,18 @@ func (s *Store) Dir() string {
 	return d.root
 }
 
-// Disk returns the file system of the store, and whether etcd or its kubelet uses it, too.
+// Guard returns the limits for the files of a directory.
+func (s *Store) Guard(ctx context.Context) reserve.Guard {
+	switch {
+	case s.reserve == nil:
+		return reserve.Guard{}
+	case s.compress:
+		return s.reserve(ctx).ForStore(s.nextSize.Load())
+	}
+	return s.reserve(ctx).ForStore(math.MaxInt64)
+}
+
+// Disk returns the file system of the store, and whether it has a reserve.
 func (s *Store) Disk(ctx context.Context) (model.Disk, bool, error) {
 	d, ok := s.files.(directory)
 	if !ok || s.reserve == nil {
@@ -43,21 +56,27 @@ func (s *Store) Disk(ctx context.Context) (model.Disk, bool, error) {
 	}
 	var disk model.Disk
 	var shared bool
-	guard := s.reserve(ctx)
+	guard := s.Guard(ctx)
 	if err := d.do(ctx, func() (err error) { disk, shared, err = guard.DiskOf(d.root); return err }); err != nil {
 		return model.Disk{}, false, err // do not read disk, because the call possibly still runs
 	}
 	return disk, shared, nil
 }
 
-// CheckRoom returns an error if a regular snapshot of this size would take etcd's reserve.
+// CheckRoom returns an error if a regular snapshot of this size would take the reserve. On a disk without etcd, a
+// compressed one is always worth an attempt.
 func (s *Store) CheckRoom(ctx context.Context, size int64) error {
 	d, ok := s.files.(directory)
 	if !ok || s.reserve == nil {
 		return nil
 	}
-	guard := s.reserve(ctx)
-	return d.do(ctx, func() error { return guard.Check(d.root, size) })
+	guard := s.Guard(ctx)
+	return d.do(ctx, func() error {
+		if disk, _, _ := guard.DiskOf(d.root); disk.OnlyStore && s.compress { // Check returns the error
+			size = 0
+		}
+		return guard.Check(d.root, size)
+	})
 }
 
 // Hold shows the agent on this machine that a command reads the store, until the store is no longer used. The
@@ -174,19 +193,31 @@ func (s *Store) UploadInsteadOfLog(ctx context.Context, r io.Reader, info Snapsh
 }
 
 // Thin deletes backups until enough returns true: first those that a retention does not keep, and then the
-// oldest ones that the shortest retention would delete. Without a retention, it deletes none.
-func (s *Store) Thin(ctx context.Context, cluster model.ClusterID, r Retention, now time.Time, enough func() bool) (deleted int, err error) {
-	for _, keep := range []Retention{r, {Last: minLast}} {
-		if !r.On() || enough() {
-			break
-		}
+// oldest ones that the shortest retention would delete. Those of operators go last, and only until fits returns
+// true. Without a retention, it deletes none.
+func (s *Store) Thin(ctx context.Context, cluster model.ClusterID, r Retention, now time.Time, enough, fits func() bool) (deleted int, err error) {
+	if !r.On() || enough() {
+		return 0, nil
+	}
+	var steps []Plan // each deletion would cause another list, so plan them first
+	for _, keep := range []Retention{r, {Last: minLast, Manual: r.Manual, IsDefault: r.IsDefault}, {Last: minLast, IsDefault: r.IsDefault}} {
 		plan, err := s.Plan(ctx, cluster, keep, now)
 		if err != nil {
-			return deleted, err
+			return 0, err
 		}
-		for _, e := range slices.Backward(plan.ToDelete()) {
+		steps = append(steps, plan.ToDelete())
+	}
+	gone := map[string]bool{}
+	for i, reached := range []func() bool{enough, enough, fits} {
+		for _, e := range slices.Backward(steps[i]) {
+			if gone[e.Name] {
+				continue
+			}
+			if reached() {
+				return deleted, nil
+			}
 			n, err := s.Prune(ctx, Plan{e})
-			if deleted += n; err != nil || enough() {
+			if deleted, gone[e.Name] = deleted+n, true; err != nil {
 				return deleted, err
 			}
 		}

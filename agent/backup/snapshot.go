@@ -58,6 +58,8 @@ type Snapshot struct {
 	HistoryChecked bool
 	// Unasked reports whether this is the last data of a node, in plain text that no operator has allowed.
 	Unasked bool
+	// Manual reports whether an operator has asked for the snapshot.
+	Manual bool
 	// Flaw is why a list of the files shows that the snapshot cannot be restored, or empty. It is not in the description.
 	Flaw string
 }
@@ -118,6 +120,7 @@ type manifest struct {
 
 	HistoryChecked bool `json:"history_checked,omitempty"`
 	Unasked        bool `json:"unasked,omitempty"`
+	Manual         bool `json:"manual,omitempty"`
 
 	AuthRevision uint64 `json:"auth_revision,omitempty"`
 	AuthEnabled  bool   `json:"auth_enabled,omitempty"`
@@ -145,7 +148,7 @@ func (s Snapshot) manifest() manifest {
 	m := manifest{Version: manifestVersion, Name: s.Name, Cluster: s.Cluster, Revision: s.Revision, Index: s.Index, Term: s.Term,
 		Time: s.Time.UTC(), Size: s.Size, SHA256: s.SHA256, Etcd: s.Etcd, Voters: []voter{}, Final: s.Final}
 	m.Member, m.Corrupt, m.Mark, m.Dispute = s.Member, s.Marked(), s.Mark, s.Dispute
-	m.HistoryChecked, m.Unasked = s.HistoryChecked, s.Unasked
+	m.HistoryChecked, m.Unasked, m.Manual = s.HistoryChecked, s.Unasked, s.Manual
 	m.AuthRevision, m.AuthEnabled = s.Users.Revision, s.Users.Enabled
 	if s.Compressed() {
 		m.Version, m.Compression, m.CompressedSize = compressedVersion, compression, s.CompressedSize
@@ -181,7 +184,7 @@ func (s *Snapshot) UnmarshalJSON(data []byte) error {
 	}
 	*s = Snapshot{Name: m.Name, Cluster: m.Cluster, Revision: m.Revision, Index: m.Index, Term: m.Term, Time: m.Time,
 		Size: m.Size, SHA256: m.SHA256, CompressedSize: m.CompressedSize, Etcd: m.Etcd, Final: m.Final}
-	s.Member, s.Confirmed = m.Member, m.Data == Confirmed
+	s.Member, s.Confirmed, s.Manual = m.Member, m.Data == Confirmed, m.Manual
 	s.HistoryChecked, s.Unasked, s.Recipients = m.HistoryChecked, m.Unasked, m.Recipients
 	if m.Corrupt {
 		s.Mark, s.Dispute = cmp.Or(m.Mark, MarkAlarm), m.Dispute

@@ -2,10 +2,12 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"io"
 	"iter"
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/host/reserve"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -40,6 +42,11 @@ func (s *Store) writeSnapshot(ctx context.Context, info Snapshot, r io.Reader, u
 		return 0, err
 	}
 	err = s.writeData(ctx, info.dataFileIf(s.compress), r, use)
+	if err == nil {
+		s.nextSize.Store(c.size)
+	} else if errors.As(err, new(reserve.Error)) { // the agent then makes room for more
+		s.nextSize.Store(max(s.nextSize.Load(), 2*c.size))
+	}
 	return c.size, err
 }
 
@@ -58,4 +65,16 @@ func bySnapshot(found []file) iter.Seq2[string, []file] {
 			rest = rest[n:]
 		}
 	}
+}
+
+// withSuffix returns the file of a snapshot that has the first possible one of some suffixes, or nil. own is from bySnapshot.
+func withSuffix(own []file, name string, suffixes ...string) *file {
+	for _, suffix := range suffixes {
+		for i := range own {
+			if own[i].name[len(name):] == suffix {
+				return &own[i]
+			}
+		}
+	}
+	return nil
 }

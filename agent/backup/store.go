@@ -34,6 +34,8 @@ type Options struct {
 	Compress bool
 	// Keys encrypts new snapshots and segments, and decrypts stored ones. It can be nil.
 	Keys *backupkey.Ring
+	// Expires gives new regular snapshots a name to which the default retention applies.
+	Expires bool
 	// NeedsChoice turns [Store.CheckPlain] on, for the cluster with this Name.
 	NeedsChoice bool
 	Name        string
@@ -83,6 +85,9 @@ type Store struct {
 	records   memo[string, breakRecord]
 	inferred  memo[model.ClusterID, inference]
 	reviews   reviews
+	expires   bool                    // see Options.Expires
+	listing   atomic.Pointer[listing] // see listTogether
+	nextSize  atomic.Int64            // what the next compressed snapshot probably needs, or 0
 	sizes     segmentSizes
 	watched   atomic.Pointer[describedFile] // see FlawOf
 	// rewrite keeps Withdraw from overwriting a mark. A review holds it for reading, because it changes
@@ -128,7 +133,7 @@ func Open(ctx context.Context, rawURL string, o Options) (*Store, error) {
 		return nil, fmt.Errorf("open backup store: %w", err)
 	}
 	s := &Store{url: strings.TrimRight(rawURL, "/"), keys: o.Keys, compress: o.Compress, reserve: o.Reserve, cache: historyCache{clusters: map[model.ClusterID]cachedCluster{}}}
-	s.needsChoice, s.name = o.NeedsChoice, o.Name
+	s.needsChoice, s.name, s.expires = o.NeedsChoice, o.Name, o.Expires
 	switch {
 	case u.Scheme == "s3" && u.Host != "":
 		s.files, err = openBucket(ctx, u.Host, strings.Trim(u.Path, "/"), o)
@@ -193,7 +198,11 @@ func (s *Store) UploadLast(ctx context.Context, r io.Reader, info Snapshot) (Sna
 }
 
 func (s *Store) upload(ctx context.Context, dir string, r io.Reader, info Snapshot, use model.DiskUse) (_ Snapshot, err error) {
-	info.Name = fmt.Sprintf("%s%s/%020d-%s", dir, info.Cluster, info.Revision, strings.ToLower(rand.Text()[:8]))
+	random := strings.ToLower(rand.Text()[:8])
+	if s.expires && dir == regularDir {
+		random = expiringSign + random[1:]
+	}
+	info.Name = fmt.Sprintf("%s%s/%020d-%s", dir, info.Cluster, info.Revision, random)
 	c := newChecker(r)
 	if dir == finalDir && use == model.EssentialFile {
 		info.Unasked = s.isUnasked(ctx, info.Cluster)
@@ -202,6 +211,7 @@ func (s *Store) upload(ctx context.Context, dir string, r io.Reader, info Snapsh
 		info.Recipients, err = s.keys.Recipients(ctx, backupkey.Now)
 	}
 	if err == nil {
+		s.ListAgain(ctx) // also frees the memory of the list
 		info.CompressedSize, err = s.writeSnapshot(ctx, info, c, use)
 	}
 	if err != nil {
@@ -218,6 +228,7 @@ func (s *Store) Publish(ctx context.Context, snapshot Snapshot) error {
 	if err != nil {
 		return fmt.Errorf("publish snapshot: %w", err)
 	}
+	defer s.ListAgain(ctx)
 	defer s.described.forget(snapshot.Name) // the times of files in S3 do not show two writes within a second
 	if err := s.files.write(ctx, snapshot.Name+manifestSuffix, bytes.NewReader(append(data, '\n'))); err != nil {
 		return fmt.Errorf("publish snapshot: %w", err)
@@ -270,18 +281,18 @@ func (s *Store) List(ctx context.Context, cluster model.ClusterID, limit int) ([
 	return slices.DeleteFunc(out, func(s Snapshot) bool { return s.Name == "" }), err
 }
 
-// filesOf returns the files of a cluster's snapshots. For cluster 0, it returns those of all clusters.
+// filesOf returns the files of a cluster's snapshots. For cluster 0, it returns those of all clusters. The caller must
+// not change them.
 func (s *Store) filesOf(ctx context.Context, cluster model.ClusterID) (found []file, err error) {
-	below := ""
-	if cluster != 0 {
-		below = cluster.String() + "/"
+	var final []file
+	if found, err = s.regularOf(ctx, cluster); err == nil {
+		final, err = s.files.list(ctx, below(finalDir, cluster))
 	}
-	for _, dir := range []string{regularDir, finalDir} {
-		files, err := s.files.list(ctx, dir+below)
-		if err != nil {
-			return nil, fmt.Errorf("list snapshots: %w", err)
-		}
-		found = append(found, files...)
+	if err != nil {
+		return nil, fmt.Errorf("list snapshots: %w", err)
+	}
+	if len(final) > 0 {
+		found = slices.Concat(found, final)
 	}
 	return found, nil
 }
@@ -292,25 +303,22 @@ func (s *Store) filesOf(ctx context.Context, cluster model.ClusterID) (found []f
 // can be the final one.
 func completeSnapshots(found []file, byTime bool) []string {
 	type complete struct {
-		file
-		uploaded time.Time // a mark changes the time of the description, but not that of the data
+		name                string
+		uploaded, described *time.Time // a mark changes the time of the description, but not that of the data
 	}
-	var all []complete
-	times := timesOf(found)
-	for _, f := range found {
-		name, manifest := strings.CutSuffix(f.name, manifestSuffix)
-		if !manifest || !namePattern.MatchString(name) {
+	all := make([]complete, 0, len(found)/2)
+	for name, own := range bySnapshot(found) {
+		description, data := withSuffix(own, name, manifestSuffix), withSuffix(own, name, contentSuffixes...)
+		if description == nil || data == nil || !namePattern.MatchString(name) {
 			continue
 		}
-		for _, suffix := range contentSuffixes {
-			if data, exists := times[name+suffix]; exists {
-				all = append(all, complete{f, model.FirstOf(f.changed, data)})
-				break
-			}
+		if description.changed.Before(data.changed) {
+			data = description
 		}
+		all = append(all, complete{name, &data.changed, &description.changed})
 	}
 	slices.SortStableFunc(all, func(a, b complete) int {
-		later := cmp.Or(b.uploaded.Compare(a.uploaded), b.changed.Compare(a.changed))
+		later := cmp.Or(b.uploaded.Compare(*a.uploaded), b.described.Compare(*a.described))
 		if byTime && later != 0 {
 			return later
 		}
@@ -318,18 +326,9 @@ func completeSnapshots(found []file, byTime bool) []string {
 	})
 	names := make([]string, len(all))
 	for i, f := range all {
-		names[i] = strings.TrimSuffix(f.name, manifestSuffix)
+		names[i] = f.name
 	}
 	return names
-}
-
-// timesOf returns when each file was last written, by its name.
-func timesOf(found []file) map[string]time.Time {
-	times := make(map[string]time.Time, len(found))
-	for _, f := range found {
-		times[f.name] = f.changed
-	}
-	return times
 }
 
 // revisionOf returns the digits of the revision in a snapshot's name. etcd reports the revision 1 for

@@ -196,8 +196,10 @@ type Backup struct {
 	// Rate is how many bytes of a snapshot an agent reads from a running etcd in a second, or 0 for no
 	// limit.
 	Rate int64
-	// Keep is which regular snapshots stay. Default: all.
-	Keep Retention
+	// Keep has the values of keep, keep_hourly, keep_daily and keep_weekly, and ZeroKeep whether each is set to 0.
+	// [Backup.Retention] adds the default.
+	Keep     Retention
+	ZeroKeep [4]bool
 	// Log configures the uploads of etcd's log.
 	Log BackupLog
 	// Encryption configures the encryption on the node.

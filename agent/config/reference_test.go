@@ -192,7 +192,7 @@ var meanings = map[string]string{
 	"backup.every":            "How often an agent uploads a snapshot, if the data has changed.",
 	"backup.compress":         "Whether the agents [compress](backups.md#compression) new backups with zstd.",
 	"backup.rate":             "How many bytes of a snapshot an agent reads from etcd in a second, before the compression. A faster backup delays writes more. 0 means no limit.",
-	"backup.keep":             "How many of the newest backups [stay](backups.md#delete-old-backups), but at least two. If this key and the next three are 0, the agents delete no backup.",
+	"backup.keep":             "How many of the newest backups [stay](backups.md#delete-old-backups), but at least two. Without this key and the next three, new backups get the default retention. With only `0` here, the agents delete no backup.",
 	"backup.keep_hourly":      "For how many hours the last backup of each hour stays.",
 	"backup.keep_daily":       "For how many days the last backup of each day stays.",
 	"backup.keep_weekly":      "For how many weeks the last backup of each week stays.",

@@ -34,7 +34,7 @@ func (j backupJobs) Prunes() bool { return j.prunes }
 func (n *node) newBackups(self model.Self, p parts, breaks *breakwatch.Watch) backupJobs {
 	c := n.cfg.Backup
 	b := &upload.Backups{Agent: uploadAgent{breaks, n, self}, Store: p.backupStore, Client: p.client, Dirs: p.unit.Dirs(),
-		Every: c.Every, Rate: c.Rate, Keep: c.Keep, Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, upload.FinalName)}
+		Every: c.Every, Rate: c.Rate, Keep: c.Retention(), Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, upload.FinalName)}
 	if c.Log.On() {
 		b.KeepLog = c.Log.Keep
 	}
@@ -176,7 +176,7 @@ func (n *node) makeBackup(ctx context.Context, progress func(sent, total int64))
 	case b == nil, n.published() == nil: // only a decision shows whether the data is known to be wrong
 		return backup.Snapshot{}, errTooEarly
 	}
-	s, err := b.Upload(ctx, progress)
+	s, err := b.UploadFor(ctx, backuprules.Manual, progress)
 	if wrong := (upload.WrongDataError{}); errors.As(err, &wrong) {
 		return s, model.Refusal{Text: wrong.Error()}
 	}

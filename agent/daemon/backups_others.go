@@ -133,6 +133,8 @@ func canReplace(ctx context.Context, c config.Backup, theirs model.NamedBackup) 
 	if err != nil {
 		return false, err
 	}
+	ctx, end := backup.AsJob(ctx)
+	defer end()
 	own, err := store.List(ctx, 0, ownBackupsRead)
 	replaces := func(s backup.Snapshot) bool { return s.Name == theirs.Name || s.Time.After(theirs.Time) && !s.Marked() }
 	if found := slices.ContainsFunc(own, replaces); found || err != nil {

@@ -26,6 +26,8 @@ func (n *node) examineEncryption(ctx context.Context, p parts, own model.Cluster
 	}
 	ctx, cancel := context.WithTimeout(ctx, tryStoreWithin)
 	defer cancel()
+	ctx, end := backup.AsJob(ctx)
+	defer end()
 	store, err := n.openStore(ctx, p)
 	if err != nil {
 		return doctor.Encryption{Unknown: err}
@@ -43,6 +45,8 @@ func (n *node) examineFormerStores(ctx context.Context, p parts) (found []doctor
 	}
 	ctx, cancel := context.WithTimeout(ctx, tryStoreWithin)
 	defer cancel()
+	ctx, end := backup.AsJob(ctx)
+	defer end()
 	for _, url := range access.FormerStores(n.cfg) {
 		f := doctor.FormerStore{URL: url, SavedIn: filepath.Join(n.cfg.StateDir, record.StoresFile)}
 		store, err := backup.Open(ctx, url, n.storeOptions(p))

@@ -1,7 +1,7 @@
 package model
 
-// This file has the one rule for what quorumd may write to a file system that etcd or a kubelet uses. Package
-// reserve applies it to real disks, and the simulator to its own.
+// This file has the one rule for what quorumd may write to a file system that etcd, a kubelet or the backups use.
+// Package reserve applies it to real disks, and the simulator to its own.
 
 const (
 	// WALSegment is the size of a file of etcd's write-ahead log. etcd allocates each file before it needs it.
@@ -12,6 +12,8 @@ const (
 	DefaultMaxWALs = 5
 	// maxGrowth limits the part of the reserve that depends on the size of the file system.
 	maxGrowth = 1_000_000_000
+	// maxStoreReserve limits the reserve of a disk without etcd. It is small, because backups stop there.
+	maxStoreReserve = 256_000_000
 	// nearFiles is more than the files of the stored log between two snapshots, with the default intervals.
 	nearFiles = 200
 )
@@ -20,7 +22,7 @@ const (
 // has the next one, and one that it has not deleted yet.
 func FullWAL(maxWALs int) int64 { return int64(maxWALs+2) * WALSegment }
 
-// Disk is a file system with etcd's database, its write-ahead log, or the files of a kubelet. The numbers are bytes.
+// Disk is a file system with etcd's database, its write-ahead log, the files of a kubelet, or the backups. The numbers are bytes.
 type Disk struct {
 	Size, Free int64
 	// Database is the size of etcd's database, or 0 if it is on another file system.
@@ -32,6 +34,8 @@ type Disk struct {
 	// SpareFiles is how many files can be created before the kubelet's limit for inodes, with a margin. It is
 	// unknown without such a limit.
 	SpareFiles Sign[int64]
+	// OnlyStore reports whether it has the backups, and none of the others. Database is then the size of the next snapshot.
+	OnlyStore bool
 }
 
 // DiskUse is the purpose of a file that quorumd writes to etcd's disk.
@@ -48,13 +52,20 @@ const (
 
 // Reserve returns the free space that belongs to etcd. Its log grows to the full size, and it stores a
 // second database when it receives a snapshot or is defragmented. A tenth of the disk is for the growth of
-// the database, and of a log with large entries, because neither has a useful limit.
+// the database, and of a log with large entries, because neither has a useful limit. On a disk without
+// etcd, the reserve is for the system and the agent's state.
 func (d Disk) Reserve() int64 {
+	if d.OnlyStore {
+		return min(d.Size/10, maxStoreReserve)
+	}
 	return max(StartSpace, d.WALGrowth) + d.Database + min(d.Size/10, maxGrowth)
 }
 
 // Keeps returns the free space that a file must leave.
 func (d Disk) Keeps(use DiskUse) int64 {
+	if use == EssentialFile && d.OnlyStore {
+		return d.Reserve() / 2
+	}
 	if use == EssentialFile {
 		return d.Kubelet + StartSpace
 	}
@@ -80,7 +91,13 @@ func (d Disk) FitsBackup() bool { return d.Fits(d.Database, ExtraFile) }
 func (d Disk) Near() bool { return d.NearInBytes() || !d.FitsFiles(nearFiles) }
 
 // NearInBytes is like Near, but ignores the inodes.
-func (d Disk) NearInBytes() bool { return d.Free < d.Needs(d.Database+WALSegment, ExtraFile) }
+func (d Disk) NearInBytes() bool {
+	margin := int64(WALSegment)
+	if d.OnlyStore {
+		margin = d.Reserve() / 4
+	}
+	return d.Free < d.Needs(d.Database+margin, ExtraFile)
+}
 
 // ReplacesLog reports whether a new snapshot is the way to make room, because it makes this many bytes of the
 // stored log needless. A minimum gain keeps a cluster with few writes from making snapshots all the time.

@@ -3,7 +3,6 @@ package deployment
 import (
 	"bytes"
 
-	"github.com/quorumd/quorumd/agent/config"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 )
 
@@ -17,9 +16,6 @@ func withKMSKey(d cloudconfig.Deployment, before []byte) (configuration []byte, 
 		notes = append(notes, "This update has added the deployment's KMS key to "+cloudconfig.ConfigFile+", so the deployment replaces the members, one at a time. "+
 			"A permissions boundary must allow kms:Encrypt, kms:Decrypt and kms:GenerateDataKey. "+
 			"The present backups and the CA keep their keys. To protect them, too, read: quorumd docs security the-kms-key")
-	}
-	if c, _, err := config.Parse("", configuration, nil); err == nil && !c.Backup.Keep.On() {
-		notes = append(notes, "In the bucket, "+cloudconfig.NoRetention()+".")
 	}
 	return configuration, notes
 }

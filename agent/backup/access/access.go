@@ -14,7 +14,7 @@ import (
 
 // Options returns the options of a backup store that the configuration sets.
 func Options(c config.Backup) backup.Options {
-	return backup.Options{Compress: c.Compress, Keys: Keys(c.Encryption, false), KMSKey: c.KMSKey, AES256: c.AES256, VirtualHosts: c.VirtualHosts}
+	return backup.Options{Compress: c.Compress, Expires: c.Retention().IsDefault, Keys: Keys(c.Encryption, false), KMSKey: c.KMSKey, AES256: c.AES256, VirtualHosts: c.VirtualHosts}
 }
 
 // NodeOptions is like [Options], and adds how this node reaches S3.

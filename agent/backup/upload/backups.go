@@ -60,6 +60,8 @@ func (b *Backups) Backup(ctx context.Context, task model.Backup) (backuprules.La
 		b.rescued.Store(true)
 		return lastBackup(b.uploadRunning(ctx, backuprules.LastData, func(int64, int64) {}))
 	}
+	ctx, end := backup.AsJob(ctx)
+	defer end()
 	v := b.Agent.View()
 	db, err := b.Client.Database(ctx, v.MemberURL())
 	if err != nil {
@@ -201,7 +203,17 @@ func (b *Backups) endUploads(why error) {
 // and with the approximate size of the whole snapshot. It returns a [WrongDataError] if a majority has
 // other data than this node's member.
 func (b *Backups) Upload(ctx context.Context, progress func(sent, total int64)) (backup.Snapshot, error) {
-	return b.uploadRunning(ctx, backuprules.NextPurpose(b.rescued.Load(), b.Agent.View().Record.Terminating != nil), progress)
+	return b.UploadFor(ctx, backuprules.Regular, progress)
+}
+
+// UploadFor is like Upload, for a regular snapshot or for that of an operator.
+func (b *Backups) UploadFor(ctx context.Context, why backuprules.Purpose, progress func(sent, total int64)) (backup.Snapshot, error) {
+	if backuprules.NextPurpose(b.rescued.Load(), b.Agent.View().Record.Terminating != nil) == backuprules.LastData {
+		why = backuprules.LastData
+	}
+	ctx, end := backup.AsJob(ctx)
+	defer end()
+	return b.uploadRunning(ctx, why, progress)
 }
 
 // uploadRunning is like Upload, for any purpose.
@@ -244,7 +256,7 @@ func (b *Backups) uploadRunning(ctx context.Context, why backuprules.Purpose, pr
 	}
 	_ = b.RecordOwnCluster(ctx, db.Cluster) // a backup without the record is better than none
 	s := backup.Snapshot{Cluster: db.Cluster, Member: db.Member, Revision: db.Revision, Users: users, Index: db.Applied, Time: began, Etcd: db.Version, Voters: model.VotersOf(v.Members.Value)}
-	s.HistoryChecked = checked
+	s.HistoryChecked, s.Manual = checked, why == backuprules.Manual
 	s = s.Suspected(found, db.CorruptAlarm)
 	s, err = b.send(ctx, member, s, rate, upload, func(sent int64) { progress(sent, db.Size) })
 	if err != nil {

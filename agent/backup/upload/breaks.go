@@ -23,6 +23,8 @@ func (e unrecordedBreak) Unwrap() error { return e.error }
 func (b *Backups) CheckHistory(ctx context.Context) ([]model.Break, error) {
 	ctx, cancel := context.WithTimeout(ctx, logStoreTimeout)
 	defer cancel()
+	ctx, end := backup.AsJob(ctx)
+	defer end()
 	v := b.Agent.View()
 	db, err := b.Client.Database(ctx, v.MemberURL())
 	if err != nil {
@@ -33,6 +35,12 @@ func (b *Backups) CheckHistory(ctx context.Context) ([]model.Break, error) {
 		return nil, err
 	}
 	record, err := b.compareWithTip(ctx, db, tip)
+	if record != nil { // the record must name each snapshot, also one that is newer than the list of the job
+		b.Store.ListAgain(ctx)
+		if tip, err = b.Store.Tip(ctx, db.Cluster); err == nil {
+			record, err = b.compareWithTip(ctx, db, tip)
+		}
+	}
 	switch {
 	case err != nil, record == nil && len(tip.Breaks) == 0:
 		return nil, err

@@ -31,7 +31,7 @@ func TestSaveCopy(t *testing.T) {
 		l.puts(c, "/a", 1)
 		u.snapshot()
 	}
-	deleted := got(l.store.Thin(l.ctx, l.id, backup.Retention{Last: 3}, time.Now(), func() bool { return false }))
+	deleted := got(l.store.Thin(l.ctx, l.id, backup.Retention{Last: 3}, time.Now(), func() bool { return false }, func() bool { return false }))
 	if again := got(u.SaveCopy(l.ctx, task)); again != name || deleted == 0 {
 		t.Errorf("a tight disk has deleted %d backups, and the copy is %s; want some, and %s", deleted, again, name)
 	}

@@ -68,6 +68,8 @@ func (l *LogUploader) UploadLog(ctx context.Context, current func(model.ClusterI
 
 // attempt uploads until an error. lost is why the last attempt has ended, or zero.
 func (l *LogUploader) attempt(ctx context.Context, lost lostError, current func(model.ClusterID, time.Time)) error {
+	ctx, endJob := backup.AsJob(ctx)
+	defer endJob()
 	v := l.Agent.View()
 	db, err := l.Client.Database(ctx, v.MemberURL())
 	if err != nil {
@@ -81,7 +83,7 @@ func (l *LogUploader) attempt(ctx context.Context, lost lostError, current func(
 		return err
 	}
 	upload := func(r backup.LogRange) error {
-		return (&logUpload{LogUploader: l, url: v.MemberURL(), db: db, applied: db.Applied, current: current}).run(ctx, r)
+		return (&logUpload{LogUploader: l, url: v.MemberURL(), db: db, applied: db.Applied, current: current, endJob: endJob}).run(ctx, r)
 	}
 	cause := backuprules.AtStart(r.ForRules(), time.Now())
 	if lost.in.Cluster == db.Cluster && !r.Follows(lost.in) {
@@ -141,6 +143,7 @@ type logUpload struct {
 	url     string
 	db      etcd.Database
 	current func(model.ClusterID, time.Time)
+	endJob  func() // ends the job that begins the uploads
 
 	follower *rebuild.Follower
 	writer   *backup.LogWriter
@@ -185,7 +188,7 @@ func (u *logUpload) run(ctx context.Context, r backup.LogRange) (err error) {
 	g.Go(func() error {
 		check := u.Store.CheckLog(r)
 		restorable, err := u.ensureBase(ctx, check, r.End.Last)
-		if err != nil {
+		if u.endJob(); err != nil {
 			return err
 		}
 		if u.restorable.Store(restorable); restorable {

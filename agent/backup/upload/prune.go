@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -20,6 +21,8 @@ func (b *Backups) Prune(ctx context.Context, cluster model.ClusterID) (err error
 	if b.unchanged.Load() && b.pruned.Load() == uint64(cluster) {
 		return nil
 	}
+	ctx, end := backup.AsJob(ctx)
+	defer end()
 	b.pruned.Store(uint64(cluster)) // prune takes that back if work is left
 	if b.KeepLog != 0 {
 		err = b.prune(ctx, "deleted old segments of the log", func(ctx context.Context) (int, []any, error) {

@@ -14,7 +14,7 @@ import (
 // roomTimeout limits the deletions of one call of MakeRoom. The next call continues.
 const roomTimeout = time.Minute
 
-// RoomKeeper gives etcd and the kubelet the space back that a store on their disk has taken. It runs on each node,
+// RoomKeeper gives etcd, the kubelet and the system the space back that a store on their disk has taken. It runs on each node,
 // because etcd also grows next to the old backups of a node that no longer uploads.
 type RoomKeeper struct {
 	*Backups
@@ -29,7 +29,7 @@ type RoomKeeper struct {
 
 // MakeRoom implements loop.Backups.
 func (k *RoomKeeper) MakeRoom(ctx context.Context) (noRoom string, err error) {
-	if !k.Dirs.Reserve(ctx).Near() { // usually, the store is not even touched
+	if !k.isNear(ctx) {
 		k.exhausted, k.replacement = time.Time{}, k.replacement.Relieved()
 		return "", nil
 	}
@@ -53,6 +53,14 @@ func (k *RoomKeeper) MakeRoom(ctx context.Context) (noRoom string, err error) {
 	return k.Store.Dir(), err
 }
 
+// isNear only reads the free space. It touches no network file system, because that can hang.
+func (k *RoomKeeper) isNear(ctx context.Context) bool {
+	if k.Dirs.Reserve(ctx).Near() {
+		return true
+	}
+	return k.Agent.View().StoreUse.Local && !k.hasReached(ctx, notNear)()
+}
+
 // due reports whether to delete now.
 func (k *RoomKeeper) due(disk model.Disk) bool {
 	if backuprules.RoomPauses(disk, k.exhausted, k.exhaustedFree, time.Now()) {
@@ -67,6 +75,8 @@ func (k *RoomKeeper) free(ctx context.Context) error {
 	if k.hasReached(ctx, notNear)() {
 		return nil
 	}
+	ctx, end := backup.AsJob(ctx)
+	defer end()
 	err := k.delete(ctx, "incomplete files", notNear, func(ctx context.Context, _ func() bool) (int, error) {
 		return k.Store.DeleteAbandoned(ctx, time.Now())
 	})
@@ -77,7 +87,7 @@ func (k *RoomKeeper) free(ctx context.Context) error {
 	if k.CutsLog {
 		err = errors.Join(err, k.cutLog(ctx, cluster), k.replaceLog(ctx, cluster))
 	}
-	return errors.Join(err, k.thin(ctx, cluster, hasBytes))
+	return errors.Join(err, k.thin(ctx, cluster, hasBytes, fitsInBytes))
 }
 
 func notNear(d model.Disk) bool { return !d.Near() }
@@ -85,9 +95,11 @@ func notNear(d model.Disk) bool { return !d.Near() }
 // hasBytes is the goal for the deletion of backups, which frees too few inodes to be worth it.
 func hasBytes(d model.Disk) bool { return !d.NearInBytes() }
 
+func fitsInBytes(d model.Disk) bool { return d.Free >= d.Needs(d.Database, model.ExtraFile) }
+
 // hasReached returns a function that reports whether the disk of the store has reached a goal.
 func (k *RoomKeeper) hasReached(ctx context.Context, goal func(model.Disk) bool) func() bool {
-	guard := k.Dirs.Reserve(ctx).ForDeletions()
+	guard := k.Store.Guard(ctx).ForDeletions()
 	return func() bool {
 		disk, shared, _ := guard.DiskOf(k.Store.Dir())
 		return !shared || goal(disk)
@@ -104,7 +116,7 @@ func (k *RoomKeeper) delete(ctx context.Context, what string, goal func(model.Di
 	defer cancel()
 	deleted, err := run(ctx, enough)
 	if deleted > 0 {
-		k.Log.Info("made room for etcd", "deleted", deleted, "of", what, "directory", k.Store.Dir())
+		k.Log.Info("made room", "deleted", deleted, "of", what, "directory", k.Store.Dir())
 	}
 	return err
 }
@@ -115,9 +127,10 @@ func (k *RoomKeeper) cutLog(ctx context.Context, cluster model.ClusterID) error 
 	})
 }
 
-func (k *RoomKeeper) thin(ctx context.Context, cluster model.ClusterID, goal func(model.Disk) bool) error {
+// thin deletes the backups of operators only until the disk has reached the goal least.
+func (k *RoomKeeper) thin(ctx context.Context, cluster model.ClusterID, goal, least func(model.Disk) bool) error {
 	return k.delete(ctx, "backups", goal, func(ctx context.Context, enough func() bool) (int, error) {
-		return k.Store.Thin(ctx, cluster, k.Keep, time.Now(), enough)
+		return k.Store.Thin(ctx, cluster, k.Keep, time.Now(), enough, k.hasReached(ctx, least))
 	})
 }
 
@@ -132,13 +145,13 @@ func (k *RoomKeeper) replaceLog(ctx context.Context, cluster model.ClusterID) er
 	if err != nil || !disk.ReplacesLog(before) {
 		return err
 	}
-	err = k.thin(ctx, cluster, model.Disk.FitsBackup) // the snapshot uses the reserve only as a last resort
+	err = k.thin(ctx, cluster, model.Disk.FitsBackup, func(model.Disk) bool { return true }) // the snapshot uses the reserve only as a last resort
 	if failure := k.uploadInsteadOfLog(ctx, cluster); failure != nil {
 		k.replacement = k.replacement.Failed(time.Now())
 		return errors.Join(err, fmt.Errorf("replace the stored log with a snapshot: %w", failure))
 	}
 	deleted, failure := k.Store.CutLog(ctx, cluster, time.Now(), func() bool { return false })
-	k.Log.Info("made room for etcd", "deleted", deleted, "of", "segments of the log", "directory", k.Store.Dir())
+	k.Log.Info("made room", "deleted", deleted, "of", "segments of the log", "directory", k.Store.Dir())
 	k.replacement = k.replacement.Stored(deleted > 0)
 	return errors.Join(err, failure)
 }

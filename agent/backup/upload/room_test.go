@@ -22,6 +22,7 @@ import (
 	"github.com/quorumd/quorumd/agent/host/reserve"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/rules/backuprules"
 	"github.com/quorumd/quorumd/test/kit/smalldisk"
 	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
@@ -253,6 +254,43 @@ func TestStoreOnOtherDisk(t *testing.T) {
 	}
 	if !l.makeRoom() || len(l.backups()) != 4 {
 		t.Errorf("got no room, or the backups %q; want room, and all four", l.backups())
+	}
+}
+
+// TestReserveWithoutEtcd makes more snapshots than fit on a disk that etcd does not use. The default retention must make
+// room for each, and must keep the backup from before it, and that of an operator.
+func TestReserveWithoutEtcd(t *testing.T) {
+	for _, compress := range []bool{false, true} {
+		t.Run(fmt.Sprint("compress ", compress), func(t *testing.T) {
+			l := newRoomLab(t)
+			l.overwrite(2)
+			l.disk = smalldisk.New(t, 60*mb)
+			l.useDir(l.disk)
+			l.u.Store = l.store
+			old := l.u.snapshot().Name
+			l.store = got(backup.Open(l.ctx, "file://"+l.dir, backup.Options{Compress: compress, Expires: true, Reserve: l.u.Dirs.Reserve}))
+			v := l.u.Agent.View()
+			v.StoreUse.Local = true
+			l.u.Store, l.u.fake().view, l.u.Keep = l.store, func() model.View { return v }, backup.Retention{Last: 99, Manual: time.Hour, IsDefault: true}
+			manual := got(l.u.UploadFor(l.ctx, backuprules.Manual, func(int64, int64) {})).Name
+			for range 30 {
+				l.puts(l.c, "/key", 1)
+				l.makeRoom()
+				l.u.snapshot()
+				l.wantReserve(6 * mb)
+			}
+			if all := l.backups(); len(all) > 30 || !slices.Contains(all, old) || !slices.Contains(all, manual) {
+				t.Errorf("got the backups %q, want fewer, with %s and %s", all, old, manual)
+			}
+			for !slices.Equal(l.backups()[2:], []string{old}) && l.ctx.Err() == nil {
+				smalldisk.Leave(l, l.disk, 5*mb)
+				l.makeRoom()
+			}
+			smalldisk.Leave(l, l.disk, 5*mb)
+			if _, err := l.u.Upload(l.ctx, func(int64, int64) {}); l.makeRoom() || !errors.As(err, new(reserve.Error)) {
+				t.Errorf("on a full disk: got room, or the error %v; want that of the reserve", err)
+			}
+		})
 	}
 }
 

@@ -22,7 +22,7 @@ func (a *Agent) keepRoom(ctx context.Context) {
 			return
 		}
 		if err != nil && !failing {
-			a.log.Warn("cannot make room for etcd", "error", err)
+			a.log.Warn("cannot make room", "error", err)
 		}
 		failing = err != nil || failing && noRoom != ""
 		if noRoom != reported {

@@ -284,7 +284,7 @@ type Backups interface {
 	Identify(ctx context.Context) (id string, err error)
 	// IsLocal returns Local for [model.StoreUse].
 	IsLocal(ctx context.Context) bool
-	// MakeRoom deletes old backups if they share a disk with etcd, and that disk is near etcd's reserve. If the next
+	// MakeRoom deletes old backups if their disk is near its reserve. If the next
 	// backup still does not fit, it returns the directory of the backups, also together with an error.
 	MakeRoom(ctx context.Context) (noRoom string, err error)
 }

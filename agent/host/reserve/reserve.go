@@ -25,8 +25,8 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// Guard limits the writes to the file systems of one etcd and its kubelet. It does not limit those to any other
-// file system. The zero value limits nothing.
+// Guard limits the writes to the file systems of one etcd and its kubelet. It limits those to any other
+// file system only after [Guard.ForStore]. The zero value limits nothing.
 type Guard struct {
 	// Data is etcd's data directory. WAL is the directory of its log, or empty for the default.
 	Data, WAL string
@@ -36,6 +36,9 @@ type Guard struct {
 	Use model.DiskUse
 	// Kubelet runs etcd, or is nil.
 	Kubelet *kubelet.Kubelet
+
+	isStore  bool
+	snapshot int64
 }
 
 // For returns the guard for files with another purpose.
@@ -60,7 +63,7 @@ func (g Guard) fullWAL() int64 {
 	return model.FullWAL(int(n))
 }
 
-// DiskOf returns the file system of a directory, and whether etcd or the kubelet uses it. The directory need not exist.
+// DiskOf returns the file system of a directory, and whether it has a reserve. The directory need not exist.
 func (g Guard) DiskOf(dir string) (d model.Disk, shared bool, err error) {
 	if g.Data == "" {
 		return d, false, nil
@@ -76,7 +79,7 @@ func (g Guard) DiskOf(dir string) (d model.Disk, shared bool, err error) {
 	d.Kubelet, d.SpareFiles = g.kubeletsRoom(own)
 	shared = d.Kubelet > 0 || d.SpareFiles.Known
 	if own.has(g.Data) {
-		shared, d.Database = true, sizeOf(filepath.Join(g.Data, "member", "snap", "db"))
+		shared, d.Database = true, g.databaseSize()
 	}
 	if wal := g.walDir(); own.has(wal) {
 		shared, d.WALGrowth = true, g.fullWAL()
@@ -85,6 +88,9 @@ func (g Guard) DiskOf(dir string) (d model.Disk, shared bool, err error) {
 			d.WALGrowth -= sizeOf(filepath.Join(wal, f.Name()))
 		}
 		d.WALGrowth = max(0, d.WALGrowth)
+	}
+	if !shared && g.isStore && own.isLocal() && own.size > 0 {
+		shared, d.OnlyStore, d.Database = true, true, min(g.snapshot, g.databaseSize())
 	}
 	return d, shared, nil
 }
@@ -110,18 +116,22 @@ func (g Guard) anyDisk(is func(model.Disk) bool, others ...kubelet.Limits) bool 
 	return false
 }
 
-// Error is the error of a write that would take etcd's reserve.
+// Error is the error of a write that would take a reserve.
 type Error struct {
 	Dir string
 	// Keeps is the free space in bytes that must stay.
 	Keeps int64
 	// kubelet describes the kubelet's limit, or is empty if the file system has none.
-	kubelet string
+	kubelet   string
+	onlyStore bool
 }
 
 func (e Error) Error() string {
 	if e.kubelet != "" {
 		return fmt.Sprintf("a file in %s would come too close to %s; delete other files, enlarge the disk, or use another one", e.Dir, e.kubelet)
+	}
+	if e.onlyStore {
+		return fmt.Sprintf("a file in %s would take some of the last %s of that disk; free some space, enlarge the disk, or use another one", e.Dir, model.Megabytes(e.Keeps))
 	}
 	return fmt.Sprintf("%s is on etcd's disk, and the file would take some of the %s that must stay free for etcd; free some space, enlarge the disk, or use another one",
 		e.Dir, model.Megabytes(e.Keeps))
@@ -131,7 +141,7 @@ func (e Error) Error() string {
 func (g Guard) Check(dir string, size int64) error {
 	d, shared, err := g.DiskOf(dir)
 	if shared && !d.Fits(size, g.Use) {
-		return Error{dir, d.Keeps(g.Use), g.describeLimit(d)}
+		return Error{dir, d.Keeps(g.Use), g.describeLimit(d), d.OnlyStore}
 	}
 	return err
 }
@@ -197,7 +207,7 @@ func Free(dir string) (int64, error) {
 
 type fileSystem struct {
 	device     uint64
-	btrfs      bool
+	kind       uint32
 	size, free int64
 	// inodes is 0 if the file system has no fixed number.
 	inodes, freeInodes int64
@@ -215,7 +225,7 @@ func fileSystemOf(dir string) (fileSystem, error) {
 	if err == nil {
 		err = syscall.Statfs(dir, &s)
 	}
-	return fileSystem{uint64(file.Dev), uint32(s.Type) == linux.Btrfs, int64(s.Blocks) * int64(s.Bsize), int64(s.Bavail) * int64(s.Bsize),
+	return fileSystem{uint64(file.Dev), uint32(s.Type), int64(s.Blocks) * int64(s.Bsize), int64(s.Bavail) * int64(s.Bsize),
 		int64(s.Files), int64(s.Ffree)}, err
 }
 
@@ -226,7 +236,7 @@ func (s fileSystem) has(dir string) bool {
 	if errors.Is(err, fs.ErrPermission) && dir != filepath.Dir(dir) { // only root can look into etcd's directory
 		return s.has(filepath.Dir(dir))
 	}
-	if s.btrfs && other.btrfs {
+	if s.kind == linux.Btrfs && other.kind == linux.Btrfs {
 		return s.size == other.size
 	}
 	return err == nil && s.device == other.device

@@ -56,7 +56,7 @@ var (
 			explained("The agents cannot upload the cluster's snapshots, or cannot record the cluster in the backup store. They retry after a pause that grows to `backup.every`.", "Run `quorumd doctor`, which shows the store's error. If a permission is missing, add it to the instance role. Then run `quorumd backup now`.").
 			onStatic("", "Run `quorumd doctor`, which shows the store's error. Correct the store or the agent's credentials. Then run `quorumd backup now`.")
 	PruneFailing = warning("PruneFailing", Lasting, firstSteps, writeFails, none).
-			explained("The agents cannot delete the backups that `backup.keep` and the similar keys no longer keep, or the log that is older than `backup.log.keep`. New backups continue, so the store grows.", "Run `quorumd doctor`, which shows the store's error. If `s3:DeleteObject` is missing, generate the policy again with the nodes' configuration. The agents retry after `backup.every`.").
+			explained("The agents cannot delete the backups that `backup.keep` and the similar keys no longer keep, or the log that is older than `backup.log.keep`. New backups continue, so the store grows.", "Run `quorumd doctor`, which shows the store's error. If `s3:DeleteObject` is missing, generate the policy again with the nodes' configuration. To keep all backups, set `backup.keep: 0`. The agents retry after `backup.every`.").
 			onStatic("", "Run `quorumd doctor`, which shows the store's error. Allow the agents to delete files in the store. They retry after `backup.every`.")
 )
 
@@ -104,7 +104,7 @@ const (
 var (
 	LowDiskSpace = warning("LowDiskSpace", Fails|Lasting|Outage, diskFull, "{text}[: etcd stops when its disk is full, and cannot start until there is free space]",
 		decide("Free some space or enlarge the disk, and etcd starts again", ""))
-	NoBackupRoom = LowDiskSpace.or("no more backups fit into {text}, because etcd is on the same disk and needs the rest of it",
+	NoBackupRoom = LowDiskSpace.or("no more backups fit into {text}, because etcd or the system needs the rest of that disk",
 		decide("Free some space or enlarge that disk, or set backup.url to a store on another disk; the backups then continue by themselves", ""))
 	NoRecoverySpace = warning("NoRecoverySpace", 0, diskFull, "{text}; after a loss of the quorum, etcd would stay down", decide("Free some space or enlarge the disk", "")).
 			explained("The file system of etcd's data directory has less free space than the size of the database plus 128 MB. A recovery keeps the old data and writes a copy, so after a loss of the quorum, etcd would stay down until there is room.", "Run `quorumd status`, which names the directory, and the size of archived data. Delete archives that you no longer need, or give the instances a larger disk.")

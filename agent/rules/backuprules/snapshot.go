@@ -82,13 +82,15 @@ func Known(cluster model.ClusterID, backup time.Time, unchanged bool, began, end
 type Purpose int
 
 const (
-	// Regular means that a backup is due, that a range needs a base, or that an operator has asked.
+	// Regular means that a backup is due, or that a range needs a base.
 	Regular Purpose = iota
 	// LastData means that the instance ends soon, and possibly no other node has the data. The upload runs at
 	// full speed, and the backup never expires.
 	LastData
 	// InsteadOfLog means that the snapshot makes room on etcd's disk.
 	InsteadOfLog
+	// Manual means that an operator has asked, so the retention keeps the snapshot longer.
+	Manual
 )
 
 // NextPurpose returns the purpose of a snapshot that would usually be regular. One that follows the rescue of a
@@ -106,7 +108,7 @@ func (p Purpose) Refuses(data model.DataState) bool { return p != LastData && da
 
 // DiskUse returns how much of etcd's disk the snapshot may take.
 func (p Purpose) DiskUse() model.DiskUse {
-	if p == Regular {
+	if p == Regular || p == Manual {
 		return model.ExtraFile
 	}
 	return model.EssentialFile

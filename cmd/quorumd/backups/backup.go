@@ -26,8 +26,8 @@ func BackupCommand(a *cli.App) *cobra.Command {
 		Short: "Make, list, check, export and prune backups of etcd, and undo a delete",
 		Long: `One agent of the cluster uploads snapshots of etcd to backup.url, at the interval that
 backup.every sets. If the data has not changed since the last snapshot, the agent uploads
-the next one only after a day. The agents delete old snapshots only if backup.keep,
-keep_hourly, keep_daily or keep_weekly is set, as after 'quorumd init' and 'setup-kubeadm'.
+the next one only after a day. The agents delete old snapshots, as backup.keep,
+keep_hourly, keep_daily and keep_weekly say.
 With backup.log.every, an agent also uploads etcd's log, from which 'backup export' and
 'quorumd restore' get the data of any moment.
 
@@ -43,7 +43,20 @@ part of what they were asked for, they name that part, and exit with 6.`,
 			return cli.UsageError{Err: errors.New("a subcommand is required: now, list, verify, deletions, history, undelete, export, prune or new-key")}
 		},
 	}
-	cmd.AddCommand(backupNowCommand(a), backupListCommand(a), backupVerifyCommand(a), backupDeletionsCommand(a), backupHistoryCommand(a), backupUndeleteCommand(a), backupExportCommand(a), backupPruneCommand(a), backupNewKeyCommand(a))
+	cmd.AddCommand(backupNowCommand(a), asJob(backupListCommand(a)), asJob(backupVerifyCommand(a)), asJob(backupDeletionsCommand(a)), asJob(backupHistoryCommand(a)),
+		backupUndeleteCommand(a), backupExportCommand(a), backupPruneCommand(a), backupNewKeyCommand(a))
+	return cmd
+}
+
+// asJob lets a command that waits for nothing list the snapshots only once.
+func asJob(cmd *cobra.Command) *cobra.Command {
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		ctx, end := backup.AsJob(cmd.Context())
+		defer end()
+		cmd.SetContext(ctx)
+		return run(cmd, args)
+	}
 	return cmd
 }
 
@@ -53,7 +66,8 @@ func backupNowCommand(a *cli.App) *cobra.Command {
 		Use:   "now",
 		Short: "Upload a snapshot of this node's etcd now",
 		Long: `Upload a snapshot of this node's etcd now, and print the name of the snapshot. This also
-works if the cluster has no quorum, but the snapshot can then lack the newest writes.
+works if the cluster has no quorum, but the snapshot can then lack the newest writes. The
+snapshot stays for the longest period of the retention.
 
 The agent refuses if the data of this node's member differs from that of the majority. If it
 differs and no majority decides, the agent uploads the snapshot, and marks it.`,

@@ -29,8 +29,8 @@ func backupPruneCommand(a *cli.App) *cobra.Command {
 		Use:   "prune",
 		Short: "Show or delete the old snapshots that backup.keep does not keep",
 		Long: `Show which regular snapshots stay and why, and delete the others after a confirmation.
-The agents do the same after each backup if backup.keep, keep_hourly, keep_daily or
-keep_weekly is set. If you use one of the flags --keep..., only the flags count.
+The agents do the same after each backup. If you use one of the flags --keep..., only the
+flags count, and --keep alone also deletes the snapshots of 'quorumd backup now'.
 
 The command handles the snapshots of one cluster, and of the clusters that it has replaced.
 It never deletes the two newest snapshots, the newest good snapshot of a cluster, a final
@@ -65,15 +65,15 @@ func prune(ctx context.Context, a *cli.App, f pruneFlags) error {
 	if f.plain {
 		return prunePlain(ctx, a, f)
 	}
-	keep := f.keep
+	keep := f.keep.WithManual(0)
 	if !keep.On() {
-		keep = a.RunningConfig().Backup.Keep
+		keep = a.RunningConfig().Backup.Retention()
 	}
 	switch {
 	case min(keep.Last, keep.Hourly, keep.Daily, keep.Weekly) < 0:
 		return cli.UsageError{Err: errors.New("--keep, --keep-hourly, --keep-daily and --keep-weekly must not be negative")}
 	case !keep.On():
-		return cli.UsageError{Err: errors.New("all backups are kept: set backup.keep in quorumd.yaml, or use a flag such as --keep 10")}
+		return cli.UsageError{Err: errors.New("backup.keep is 0, so all backups are kept: change that key, or use a flag such as --keep 10")}
 	}
 	store, err := a.BackupStore(ctx, f.url)
 	if err != nil {
@@ -92,6 +92,9 @@ func prune(ctx context.Context, a *cli.App, f pruneFlags) error {
 	}
 	old := len(plan.ToDelete())
 	a.UI.Say("Backups of cluster %s and its predecessors: %d to keep, %d to delete.", cluster, len(plan)-old, old)
+	if keep.IsDefault {
+		a.UI.Say("The default retention leaves out the backups that were not made under it. To include them, use a flag such as --keep-daily 30.")
+	}
 	if f.dryRun || old == 0 {
 		a.UI.Say("Nothing was deleted.")
 		return nil

@@ -65,7 +65,7 @@ func TestEmptiedKubeadmNode(t *testing.T) {
 		c.fill("/registry/leases/", 30)
 		m.run("quorumd backup now")
 	}
-	m.run("quorumd backup prune --yes; systemctl restart quorumd")
+	m.run("quorumd backup prune --keep 8 --yes; systemctl restart quorumd")
 	c.reader().follow(m.Host, model.CmdPrepareRestore, wentBack+".*--time")
 	c.restorePrepared()
 	c.mustHave("/registry/configmaps/", maps)

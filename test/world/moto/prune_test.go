@@ -32,7 +32,7 @@ func (r *rig) testPrune(t *testing.T) {
 	if _, err := store.Prune(t.Context(), plan); err == nil || !strings.Contains(err.Error(), "s3:DeleteObject") {
 		t.Errorf("with the policy for no retention, Prune returned %v, want an error that names s3:DeleteObject", err)
 	}
-	r.setPolicy(t, r.statementsWith(t, ", keep: 2"))
+	r.setPolicy(t, r.statementsWith(t, ""))
 	defer r.setPolicy(t, r.statements(t))
 	_, err = store.Prune(t.Context(), plan)
 	must(t, err)

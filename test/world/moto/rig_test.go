@@ -98,7 +98,7 @@ type statement struct {
 
 // statements returns the policy that quorumd cloud-config generates. moto knows the resource of a
 // request only in S3, so the statements for other services apply to all resources.
-func (r *rig) statements(t *testing.T) []statement { return r.statementsWith(t, "") }
+func (r *rig) statements(t *testing.T) []statement { return r.statementsWith(t, ", keep: 0") }
 
 // statementsWith is like statements, with further keys in the section backup.
 func (r *rig) statementsWith(t *testing.T, keys string) []statement {
