@@ -76,7 +76,7 @@ func (c *LogCheck) Newest(ctx context.Context, end model.LogPoint) (stock backup
 		return stock, err
 	}
 	r := c.r
-	r.End.Last, stock.HasBase = end, true
+	r.End.Last, stock.HasBase, stock.Base = end, true, base.Name
 	c.store.sizes.keepFrom(r, base.Index+1)
 	stock.Newest, err = c.store.holes(ctx, r, base.Point(), func(g Segment) bool {
 		mustRead := !c.store.sizes.matches(g.file) && time.Now().Before(readUntil)

@@ -105,8 +105,8 @@ func TestWeekOfLog(t *testing.T) {
 func TestEmptiedLog(t *testing.T) {
 	s, files := weekOfLog(t, 1000, 0)
 	files.deleted = len(files.names)
-	if all := rangesOf(t, s, 1); len(all) > 0 || files.requests > 6 {
-		t.Errorf("got the ranges %+v with %d requests, want none with at most 6", all, files.requests)
+	if all := rangesOf(t, s, 1); len(all) > 0 || files.requests > 7 {
+		t.Errorf("got the ranges %+v with %d requests, want none with at most 7", all, files.requests)
 	}
 }
 

@@ -34,7 +34,7 @@ import (
 	"github.com/quorumd/quorumd/units"
 )
 
-// Examine looks for problems of this node (quorumd doctor). It changes nothing, and also works if
+// Examine looks for problems of this node (quorumd doctor). It changes nothing on it, and also works if
 // etcd and the agent are stopped. It creates an agent that only observes and decides.
 func Examine(ctx context.Context, cfg config.Config, s Sources, b Build) ([]doctor.Finding, error) {
 	n := &node{cfg: cfg, manifest: s.Manifest, build: b, log: slog.New(slog.DiscardHandler), registry: prometheus.NewRegistry(), store: record.Store{Dir: cfg.StateDir}}

@@ -33,6 +33,7 @@ type Backups struct {
 	Log     *slog.Logger
 
 	turn            turn
+	checkedBase     atomic.Pointer[checkedBase] // nil before the first check of the log
 	renewals        renewals
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
 	newestKeys      atomic.Pointer[[]string]  // the recipients of the newest snapshot that this agent has seen, or nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/host/sleep"
@@ -82,7 +83,9 @@ func (u *logUpload) checkNewest(ctx context.Context, check *backup.LogCheck, end
 	ctx, cancel := context.WithTimeout(ctx, logStoreTimeout)
 	defer cancel()
 	u.Agent.LogChecked(model.LogCheck{}) // a check begins, and has no finding yet
-	return check.Newest(ctx, end)
+	stock, err := check.Newest(ctx, end)
+	u.checkedBase.Store(&checkedBase{stock.Base, time.Now()})
+	return stock, err
 }
 
 // checkOlder only logs an error, because the uploads do not depend on the older part of the range.

@@ -10,9 +10,18 @@ import (
 	"github.com/quorumd/quorumd/agent/rules/backuprules"
 )
 
+// checkedBase is the snapshot that a check of the log has found without a flaw.
+type checkedBase struct {
+	name string
+	at   time.Time
+}
+
 // HasNewest implements loop.Backups.
 func (b *Backups) HasNewest(ctx context.Context) bool {
 	name := b.Agent.View().NamedBackup.Name
+	if base := b.checkedBase.Load(); base != nil && base.name == name && time.Since(base.at) < backuprules.LogCheckLasts {
+		return true
+	}
 	return name == "" || b.flawOf(ctx, name) == ""
 }
 

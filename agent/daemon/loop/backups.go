@@ -56,7 +56,7 @@ func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task model.Backup
 func (a *Agent) awaitBackup(ctx context.Context, next <-chan time.Time, sooner signal, watches bool) {
 	for {
 		select {
-		case <-time.After(backuprules.SnapshotCheckPause(a.opts.Policy.LogEvery)):
+		case <-time.After(backuprules.SnapshotCheckEvery):
 			if !watches || a.deps.Backups.HasNewest(ctx) {
 				continue
 			}

@@ -15,11 +15,17 @@ const (
 	recheckShare = 6
 	// restTurns is how many of these intervals pass between two checks of a range that gets no uploads.
 	restTurns = 5
+	// SnapshotCheckEvery is the interval at which the agent that makes the backups looks for its newest snapshot. It leaves
+	// that to the checks of the log for LogCheckLasts after one of them has found this snapshot.
+	SnapshotCheckEvery = 2 * CheckEvery
+	LogCheckLasts      = (restTurns + 1) * CheckEvery
 )
 
 // Stock is what the names in the store show about a range.
 type Stock struct {
 	HasBase bool
+	// Base is the name of the newest one, if it is known.
+	Base string
 	// Flawed describes the newest snapshot if it cannot be restored. The range then has no base.
 	Flawed string
 	// Newest has the holes between the newest base and the last upload. Older has those in the earlier part that
@@ -48,15 +54,6 @@ func (s Stock) Lacks() string {
 // Unusable describes what a store lacks whose newest snapshot has a flaw.
 func Unusable(snapshot, flaw string) string {
 	return fmt.Sprintf("a snapshot in the place of %s (%s)", snapshot, flaw)
-}
-
-// SnapshotCheckPause returns the interval at which the agent that makes the backups looks for its newest snapshot. With the
-// log, that check only adds what the one of the log does not need.
-func SnapshotCheckPause(logEvery time.Duration) time.Duration {
-	if logEvery != 0 {
-		return restTurns * CheckEvery
-	}
-	return 2 * CheckEvery
 }
 
 // Watch is what an agent remembers from one check of a range to the next. It begins as zero.

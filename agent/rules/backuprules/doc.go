@@ -36,7 +36,7 @@
 // a [Chain] of them shows each [Hole]. The agent reports writes as saved only while that [Stock] can restore them. If two
 // checks in a row miss a file ([Watch]), it begins a new range, as often as [Renewals] allows. While it uploads nothing,
 // it checks less often ([Rest]). With or without the log, the agent that makes the snapshots also looks for the newest one
-// ([SnapshotCheckPause]). A file that is cut or archived counts as missing.
+// ([SnapshotCheckEvery]). A file that is cut or archived counts as missing.
 //
 // # Segments (segment.go)
 //

@@ -34,8 +34,8 @@ func DoctorCommand(a *cli.App) *cobra.Command {
 		Long: `Check what this node needs: the ports between the members in both directions, the group's
 lifecycle hooks, IAM permissions, availability zones, disk, clock, mounts, certificates,
 the version of etcd, systemd units, reboot scripts, the backup store, and whether the node
-could join again without its data (rejoin). The command changes nothing, and needs neither
-etcd nor the agent.
+could join again without its data (rejoin). The command writes only small test files to the
+store, and needs neither etcd nor the agent.
 
 FAIL means that the node stays out of the cluster, or that data can be lost. Everything
 else is a warning. The second column is the name of the finding. 'quorumd explain NAME'
