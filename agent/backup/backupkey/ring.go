@@ -168,6 +168,12 @@ func (r *Ring) For(ctx context.Context, recipients []string) (Keys, error) {
 		return found, nil
 	}
 	missing := MissingError{Needs: recipients}
+	for _, key := range r.Given.with(l.keys).inComments {
+		if slices.Contains(recipients, key.public) {
+			missing.has = []string{key.where.Error()}
+			return Keys{}, missing
+		}
+	}
 	if len(r.Given.public) > 0 {
 		missing.has = append(missing.has, "--backup-key has only "+r.Given.String())
 	}

@@ -72,7 +72,7 @@ func TestNoMessageHasPrivateKey(t *testing.T) {
 	private := strings.Split(source.text, "\n")[1]
 	keys, _ := Parse(source.text, "")
 	messages := fmt.Sprintf("%v %+v %v %v", keys, &Ring{Given: keys}, config.CheckPublicKey(private), config.CheckPublicKey(public+private))
-	for text, want := range map[string]string{private[:60]: "cut or changed", "key: " + private: "no private key", public: "is a public key", "#" + private: "has no key"} {
+	for text, want := range map[string]string{private[:60]: "cut or changed", "key: " + private: "joined", "key": "no private key", public: "is a public key", "#" + private[:60]: "cut or changed", "#": "has no key"} {
 		_, err := Parse(text, "the file")
 		if messages += fmt.Sprint(err); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got the error %v, want %q", err, want)
