@@ -64,7 +64,7 @@ func (b *bucket) pages(ctx context.Context, in *s3.ListObjectsV2Input, visit fun
 		}
 		var files []file
 		for _, o := range page.Contents {
-			files = append(files, file{name: strings.TrimPrefix(aws.ToString(o.Key), b.key("")), changed: aws.ToTime(o.LastModified)})
+			files = append(files, file{name: strings.TrimPrefix(aws.ToString(o.Key), b.key("")), changed: aws.ToTime(o.LastModified), size: aws.ToInt64(o.Size)})
 		}
 		for _, dir := range page.CommonPrefixes {
 			files = append(files, file{name: strings.TrimPrefix(aws.ToString(dir.Prefix), b.key(""))})

@@ -98,7 +98,7 @@ func (d directory) list(ctx context.Context, prefix string) ([]file, error) {
 				return err
 			}
 			name, err := filepath.Rel(d.root, path)
-			out = append(out, file{name: filepath.ToSlash(name), changed: info.ModTime()})
+			out = append(out, file{name: filepath.ToSlash(name), changed: info.ModTime(), size: info.Size()})
 			return err
 		})
 	})
@@ -119,7 +119,7 @@ func (d directory) children(ctx context.Context, dir string) ([]file, error) {
 			if e.IsDir() {
 				out = append(out, file{name: dir + e.Name() + "/"})
 			} else if info, err := e.Info(); err == nil {
-				out = append(out, file{name: dir + e.Name(), changed: info.ModTime()})
+				out = append(out, file{name: dir + e.Name(), changed: info.ModTime(), size: info.Size()})
 			} else if !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -106,11 +105,6 @@ func openEnvelope(content []byte) (recipients []string, encrypted []byte) {
 	return e.Recipients, rest
 }
 
-// segmentDecoder is shared, because a new decoder costs more time than a small segment.
-var segmentDecoder = sync.OnceValues(func() (*zstd.Decoder, error) {
-	return zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxUnpacked))
-})
-
 // decryptSegment returns the segment in an envelope, without its checksum, or else the content itself. It
 // overwrites content.
 func (s *Store) decryptSegment(ctx context.Context, content []byte) ([]byte, error) {
@@ -126,13 +120,5 @@ func (s *Store) decryptSegment(ctx context.Context, content []byte) ([]byte, err
 	if _, err := compressed.ReadFrom(r); err != nil {
 		return nil, asDamage(err)
 	}
-	decoder, err := segmentDecoder()
-	if err != nil {
-		return nil, err
-	}
-	// age has authenticated each byte, and zstd has a checksum of its own.
-	if content, err = decoder.DecodeAll(compressed.Bytes(), content[:0]); err != nil || len(content) < sha256.Size {
-		return nil, ErrDamaged
-	}
-	return content[:len(content)-sha256.Size], nil
+	return unpack(compressed.Bytes(), content)
 }

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -69,7 +68,10 @@ func (s *Store) checkKey(ctx context.Context, what string, recipients []string) 
 
 // recipientsOfSegment reports false for a segment that is damaged, or has just been deleted.
 func (s *Store) recipientsOfSegment(ctx context.Context, g Segment) (_ []string, known bool, _ error) {
-	content, err := s.unpack(ctx, g.file.name, new(bytes.Buffer))
+	content, err := s.fetch(ctx, g)
+	if err == nil {
+		content, err = unpack(content, nil)
+	}
 	if errors.Is(err, ErrDamaged) || errors.Is(err, fs.ErrNotExist) {
 		return nil, false, nil
 	}

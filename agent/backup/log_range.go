@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -284,16 +283,16 @@ const maxOverlap = 1000
 func (s *Store) ReadLog(ctx context.Context, r LogRange, next uint64, visit func(logentry.Entry) bool) error {
 	var last string // the sum of the entry before next
 	var failure error
-	buffer := bytes.NewBuffer(make([]byte, 0, maxSegment+2<<20)) // only the pages in use need memory
+	buffer := make([]byte, 0, maxSegment+2<<20) // only the pages in use need memory
 	passed, wanted := 0, next <= r.Mark.Index
-	err := s.walk(ctx, r, next, many, func(g Segment) bool {
+	err := s.walkAhead(ctx, r, next, func(g Segment, stored func() ([]byte, error)) bool {
 		if passed++; !wanted || g.First > next || g.Last.Index < next {
 			if g.First > next && failure == nil {
 				failure = fmt.Errorf("%w: no segment has the entries %d to %d", ErrLogDamaged, next, g.First-1)
 			}
 			return wanted && passed < maxOverlap
 		}
-		entries, previous, err := s.readSegment(ctx, r, g, buffer)
+		entries, previous, err := s.readSegment(ctx, r, g, stored, buffer)
 		if err == nil && next > g.First {
 			previous = entries[next-g.First-1].Sum()
 		}

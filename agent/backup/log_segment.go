@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"hash"
-	"io"
 	"io/fs"
 	"path"
 	"strings"
@@ -197,11 +196,14 @@ func (w *LogWriter) Flush(ctx context.Context) error {
 
 // readSegment returns the entries of a segment after it has checked all of them, and the sum of the entry
 // before them. Their data is in buffer.
-func (s *Store) readSegment(ctx context.Context, r LogRange, g Segment, buffer *bytes.Buffer) (entries []logentry.Entry, previous string, err error) {
+func (s *Store) readSegment(ctx context.Context, r LogRange, g Segment, stored func() ([]byte, error), buffer []byte) (entries []logentry.Entry, previous string, err error) {
 	damaged := func(format string, args ...any) error {
 		return fmt.Errorf("%w: %s %s", ErrLogDamaged, g.file.name, fmt.Sprintf(format, args...))
 	}
-	data, err := s.unpack(ctx, g.file.name, buffer)
+	data, err := stored()
+	if err == nil {
+		data, err = unpack(data, buffer)
+	}
 	if err == nil {
 		data, err = s.decryptSegment(ctx, data)
 	}
@@ -236,21 +238,15 @@ func (s *Store) readSegment(ctx context.Context, r LogRange, g Segment, buffer *
 	return entries, h.Previous, nil
 }
 
-// unpack returns the content of a segment without its checksum. It overwrites buffer.
-func (s *Store) unpack(ctx context.Context, name string, buffer *bytes.Buffer) ([]byte, error) {
-	f, err := s.files.open(ctx, name)
-	if err != nil {
-		return nil, err
+// segmentDecoder is shared, because a new decoder costs more time than a small segment. Only invalid options are an error.
+var segmentDecoder, _ = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxUnpacked))
+
+// unpack returns the content of a compressed segment without its checksum. It overwrites buffer, which can be nil.
+func unpack(compressed, buffer []byte) ([]byte, error) {
+	content, err := segmentDecoder.DecodeAll(compressed, buffer[:0])
+	end := len(content) - sha256.Size
+	if err != nil || end < 0 || sha256.Sum256(content[:end]) != [sha256.Size]byte(content[end:]) {
+		return nil, ErrDamaged
 	}
-	defer f.Close() // ignore the error, because the file was only read
-	d, err := newDecompressor(f)
-	if err != nil {
-		return nil, err
-	}
-	defer d.Close()
-	buffer.Reset()
-	if _, err := buffer.ReadFrom(newChecker(io.LimitReader(d, maxUnpacked))); err != nil {
-		return nil, err
-	}
-	return buffer.Bytes()[:buffer.Len()-sha256.Size], nil
+	return content[:end], nil
 }

@@ -90,7 +90,7 @@ func (s *Store) encryptStored(ctx context.Context, g Segment) error {
 		return fmt.Errorf("read %s: %w", g.file.name, err)
 	}
 	// Another node can have encrypted the file since the first read.
-	if content, err := decompressSegment(data); err != nil || isEnvelope(content) {
+	if content, err := segmentDecoder.DecodeAll(data, nil); err != nil || isEnvelope(content) {
 		return err
 	}
 	encoder, err := newEncoder(nil)
@@ -105,14 +105,6 @@ func (s *Store) encryptStored(ctx context.Context, g Segment) error {
 		return fmt.Errorf("encrypt %s: %w", g.file.name, err)
 	}
 	return nil
-}
-
-func decompressSegment(data []byte) ([]byte, error) {
-	decoder, err := segmentDecoder()
-	if err != nil {
-		return nil, err
-	}
-	return decoder.DecodeAll(data, nil)
 }
 
 func isEnvelope(content []byte) bool {

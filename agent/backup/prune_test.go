@@ -43,7 +43,7 @@ func (m *memory) list(_ context.Context, prefix string) (out []file, _ error) {
 	defer m.mu.Unlock()
 	for name, f := range m.files {
 		if strings.HasPrefix(name, prefix) {
-			out = append(out, file{name, f.changed})
+			out = append(out, file{name: name, changed: f.changed})
 		}
 	}
 	slices.SortFunc(out, func(a, b file) int { return strings.Compare(a.name, b.name) })

@@ -61,6 +61,9 @@ func openBucket(ctx context.Context, name, prefix string, o Options) (*bucket, e
 	if b.http.next == nil { // the SDK's configuration has a client only with a custom CA bundle
 		b.http.next = awshttp.NewBuildableClient()
 	}
+	if client, ok := b.http.next.(*awshttp.BuildableClient); ok { // otherwise a reader of the log would connect again and again
+		b.http.next = client.WithTransportOptions(func(t *http.Transport) { t.MaxIdleConnsPerHost = maxAhead + 1 })
+	}
 	switch {
 	case o.KMSKey != "":
 		b.encryption, b.kmsKey = types.ServerSideEncryptionAwsKms, &o.KMSKey

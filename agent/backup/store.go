@@ -113,6 +113,7 @@ type storage interface {
 type file struct {
 	name    string
 	changed time.Time // when the file was last written
+	size    int64
 }
 
 // Open returns the store at a URL: s3://bucket/prefix or file:///directory. It sends no request to

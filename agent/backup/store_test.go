@@ -62,7 +62,7 @@ func TestSameRevision(t *testing.T) {
 	names := []string{"final/1/00000000000000000009-a", "snapshots/1/00000000000000000009-b", "snapshots/1/00000000000000000008-c"}
 	for i, name := range names {
 		changed := time.Unix(int64(10-i), 0)
-		found = append(found, file{name + dataSuffix, changed}, file{name + manifestSuffix, changed})
+		found = append(found, file{name: name + dataSuffix, changed: changed}, file{name: name + manifestSuffix, changed: changed})
 	}
 	if diff := cmp.Diff(names, completeSnapshots(found, false)); diff != "" {
 		t.Errorf("the order of the snapshots (-want +got):\n%s", diff)
