@@ -23,9 +23,12 @@ type Verdict = restorerules.Verdict
 
 // Judge compares data with what a node and its backup store know. It returns an error if the node must not restore
 // the data. It changes nothing, and works while etcd runs.
-func Judge(ctx context.Context, data *source.Snapshot, on Target, o Options) (Verdict, error) {
-	v, _, err := judgeSnapshot(ctx, data, on, o)
-	return v, err
+func Judge(ctx context.Context, data *source.Snapshot, on Target, o Options) (Judgement, error) {
+	v, err := judgeSnapshot(ctx, data, on, o)
+	if err != nil {
+		return Judgement{Verdict: v}, err
+	}
+	return judgeLeases(ctx, v, data, on.Dirs, o)
 }
 
 // JudgeBackup is like [Judge] for a backup that the agent downloads, so it knows only the description. The backups
@@ -44,18 +47,16 @@ func (r *Restore) judgeData(ctx context.Context, o Options) (err error) {
 	if on.Etcd, err = installed.Version(ctx); err != nil {
 		return fmt.Errorf("%w. For example, write this line to %s: etcd: {version_command: [/usr/bin/etcd, --version]}", err, config.DefaultPath)
 	}
-	r.Verdict, r.LeasedKeys, err = judgeSnapshot(ctx, r.snapshot, on, o)
-	r.Job.Above = r.Verdict.Above
+	j, err := Judge(ctx, r.snapshot, on, o)
+	r.Verdict, r.LeasedKeys = j.Verdict, slices.Concat(j.Leases.Kept, j.Leases.Ended)
+	r.Job.Above, r.Job.Expiry = j.Above, j.expiry
 	return err
 }
 
-func judgeSnapshot(ctx context.Context, s *source.Snapshot, on Target, o Options) (v Verdict, leasedKeys []string, err error) {
+func judgeSnapshot(ctx context.Context, s *source.Snapshot, on Target, o Options) (v Verdict, err error) {
 	data := restorerules.Data{Cluster: s.Cluster, Etcd: s.Contents.Version, Incomplete: on.LacksBackups || len(s.Replayed.Unread) > 0}
-	if data.LeasedKeys, err = rebuild.LeasedKeys(ctx, s.Path); err != nil {
-		return v, nil, err
-	}
 	if data.Database, err = peek.Database(s.Path); err != nil {
-		return v, nil, fmt.Errorf("%w (%w)", rebuild.ErrDamaged, err)
+		return v, fmt.Errorf("%w (%w)", rebuild.ErrDamaged, err)
 	}
 	data.Members = append(data.Members, s.Contents.Removed...)
 	node := on.read()
@@ -64,11 +65,11 @@ func judgeSnapshot(ctx context.Context, s *source.Snapshot, on Target, o Options
 		node = withBreaks(ctx, s, node)
 	}
 	if ctx.Err() != nil {
-		return v, nil, context.Cause(ctx)
+		return v, context.Cause(ctx)
 	}
 	namesCluster := o.Moment != nil && o.Moment.Cluster != 0
-	v = restorerules.Judge(data, node, restorerules.Flags{OtherCluster: o.OtherCluster || namesCluster, DropLeases: o.DropLeases})
-	return v, data.LeasedKeys, v.Err()
+	v = restorerules.Judge(data, node, restorerules.Flags{OtherCluster: o.OtherCluster || namesCluster})
+	return v, v.Err()
 }
 
 // withBreaks adds what the store of the data knows about the breaks of the node's clusters. It ignores errors, because

@@ -155,7 +155,7 @@ func (r *Restore) checkJob(ctx context.Context, o Options) error {
 		return err
 	}
 	job, resumed := resumes(old, r.Job)
-	if resumed {
+	if resumed = resumed && (r.saved.Data == nil || o.hasLeasesOf(r.saved.Data)); resumed {
 		r.Job = job
 	}
 	o.OtherCluster = o.OtherCluster || resumed || r.hasChosen(r.Job.Source, o)

@@ -29,7 +29,7 @@ func awaitsRepeat(s record.Restore, now time.Time) bool {
 
 // repeats reports whether the options name the data in the same words as an interrupted command, or as its advice.
 func (o Options) repeats(s record.Restore) bool {
-	if !awaitsRepeat(s, time.Now()) || o.DryRun || o.Selection == "" || o.DropLeases != s.Data.DropLeases {
+	if !awaitsRepeat(s, time.Now()) || o.DryRun || o.Selection == "" || !o.hasLeasesOf(s.Data) {
 		return false
 	}
 	return o.Selection == s.Data.Selection || o.Command == s.Command
@@ -52,7 +52,11 @@ func (o Options) AsFirstTried(cfg config.Config) (_ Options, repeats bool) {
 
 // hasChosen reports whether an interrupted command has chosen data with this content.
 func (r *Restore) hasChosen(content string, o Options) bool {
-	return awaitsRepeat(r.saved, time.Now()) && r.saved.Data.Content == content && r.saved.Data.DropLeases == o.DropLeases
+	return awaitsRepeat(r.saved, time.Now()) && r.saved.Data.Content == content && o.hasLeasesOf(r.saved.Data)
+}
+
+func (o Options) hasLeasesOf(d *record.RestoredData) bool {
+	return o.DropLeases == d.DropLeases && o.KeepLeases == d.KeepLeases
 }
 
 // changesWithRestore reports whether the same options can select other data once a restore has begun.
@@ -63,7 +67,7 @@ func (o Options) changesWithRestore() bool {
 
 // chosenData describes the snapshot for the saved phase.
 func (r *Restore) chosenData(ctx context.Context) *record.RestoredData {
-	d := &record.RestoredData{Selection: r.options.Selection, Content: r.Job.Source, Revision: r.Contents.Revision, DropLeases: r.Job.DropLeases}
+	d := &record.RestoredData{Selection: r.options.Selection, Content: r.Job.Source, Revision: r.Contents.Revision, DropLeases: r.Job.DropLeases, KeepLeases: r.options.KeepLeases}
 	if m := r.options.Moment; m != nil {
 		d.Time = m.Time
 	}

@@ -20,6 +20,7 @@ func TestRepeats(t *testing.T) {
 		"as typed":                     {record.PhaseBuilding, 0, typed, true},
 		"as advised, a day later":      {record.PhaseRestored, 24 * time.Hour, Options{Selection: "--time=2026-01-02T03:04:05Z", Command: advised}, true},
 		"another moment":               {record.PhaseRestored, 0, Options{Selection: "--time=20m"}, false},
+		"with all leases":              {record.PhaseRestored, 0, Options{Selection: typed.Selection, KeepLeases: true}, false},
 		"without the leases":           {record.PhaseRestored, 0, Options{Selection: typed.Selection, DropLeases: true}, false},
 		"a dry run":                    {record.PhaseRestored, 0, Options{Selection: typed.Selection, DryRun: true}, false},
 		"the success was not reported": {record.PhaseServing, time.Minute, typed, true},

@@ -35,6 +35,7 @@ type Options struct {
 	NoChecksum   bool   // the file is a copy of etcd's database, which has no checksum
 	OtherCluster bool   // allow a snapshot from another cluster
 	DropLeases   bool   // remove all leases and their keys
+	KeepLeases   bool   // also keep the leases that have run out
 	// DryRun makes Plan work while etcd runs. It skips the checks of the old cluster, so Run then refuses.
 	DryRun bool
 	// Moment replaces Snapshot with data from the configured store. It can be nil.
@@ -77,7 +78,7 @@ type Restore struct {
 	Backup backup.Snapshot
 	// Replayed describes the data of Options.Moment, or is zero.
 	Replayed source.Replayed
-	// LeasedKeys are the keys in the data that have a lease, sorted.
+	// LeasedKeys are the keys in the data that have a lease.
 	LeasedKeys []string
 	// Verdict has the warnings about the data.
 	Verdict Verdict

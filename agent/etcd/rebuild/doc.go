@@ -13,7 +13,8 @@
 // again. Its log begins above the end of the old log, so etcd refuses old tokens immediately, and
 // clients log in again.
 //
-// The locks of the old cluster are released, unless the data has their last state (locks.go).
+// The locks of the old cluster are released, unless the data has their last state (locks.go). Leases that
+// have run out do not return (leases.go).
 //
 // For continuous backups, a [Follower] reads the log of a running member, and [Forward] applies such
 // entries to a snapshot.

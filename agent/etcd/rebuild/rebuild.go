@@ -54,6 +54,8 @@ type Job struct {
 	KeepLocks bool `json:",omitzero"`
 	// DropLeases removes all leases and their keys.
 	DropLeases bool `json:",omitzero"`
+	// Expiry removes those that have run out.
+	Expiry Expiry `json:",omitzero"`
 	// Confirmed ignores a CORRUPT alarm, because a majority has confirmed the data in Dirs.
 	Confirmed bool `json:",omitzero"`
 	// CopyTo is the path for a copy of the database that contains all entries of the log. If it is
@@ -81,7 +83,7 @@ func (j Job) initialCluster() string { return cmp.Or(j.Together.Members, j.Name+
 // sameAs reports whether two jobs are attempts to build the same cluster. A later attempt can know
 // more revisions, and an earlier release has saved none of these fields.
 func (j Job) sameAs(other Job) bool {
-	j.Above, j.KeepLocks, j.Confirmed = other.Above, other.KeepLocks, other.Confirmed
+	j.Above, j.KeepLocks, j.Confirmed, j.Expiry = other.Above, other.KeepLocks, other.Confirmed, other.Expiry
 	return j == other
 }
 
@@ -242,10 +244,16 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 	if err := j.saveOrigin(ctx, part); err != nil {
 		return err
 	}
+	var leases Leases
+	if j.DropLeases || j.Expiry.Applies {
+		if leases, err = j.JudgeLeases(ctx, cmp.Or(j.Snapshot, databaseIn(part))); err != nil { // the copy has lost the old members
+			return err
+		}
+	}
 	if err := j.raiseRevision(ctx, databaseIn(part)); err != nil {
 		return err
 	}
-	if err := j.finishDatabase(ctx, databaseIn(part), report); err != nil {
+	if err := j.finishDatabase(ctx, databaseIn(part), leases, report); err != nil {
 		return err
 	}
 	if err := j.expireTokens(ctx, from, datadir.Dirs{Data: part, WAL: log}); err != nil {
@@ -279,7 +287,7 @@ func (j Job) checkEnd() error {
 // finishDatabase checks the database of the new cluster, and removes the locks and the alarms of the old
 // cluster. With an old NOSPACE alarm, the new cluster would refuse all writes.
 // If the new member also has too little space, it raises its own alarm.
-func (j Job) finishDatabase(ctx context.Context, path string, report func(string)) error {
+func (j Job) finishDatabase(ctx context.Context, path string, leases Leases, report func(string)) error {
 	c, err := Describe(ctx, path, true)
 	if err != nil {
 		return err
@@ -292,10 +300,11 @@ func (j Job) finishDatabase(ctx context.Context, path string, report func(string
 	if err := dropOldKeys(ctx, be, j.KeepLocks, report); err != nil {
 		return err
 	}
-	if j.DropLeases {
-		if err := dropLeases(ctx, be, report); err != nil {
-			return err
-		}
+	if len(leases.Ended) > 0 {
+		report(fmt.Sprintf("leaving out %d keys whose leases have ended, such as %.100q", len(leases.Ended), leases.Ended[0]))
+	}
+	if err := leases.end(ctx, be); err != nil {
+		return err
 	}
 	store := schema.NewAlarmBackend(zap.NewNop(), be)
 	store.CreateAlarmBucket()

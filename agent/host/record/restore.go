@@ -77,6 +77,7 @@ type RestoredData struct {
 	Content    string           `json:"content"`
 	Revision   int64            `json:"revision"`
 	DropLeases bool             `json:"drop_leases,omitempty"`
+	KeepLeases bool             `json:"keep_leases,omitempty"`
 	Members    []RestoredMember `json:"members,omitempty"`
 	// Replaces is the cluster in the group's tag before the restore. On the platform static, it is that of the snapshot,
 	// unless the restore makes a copy.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 	"os"
@@ -36,6 +37,8 @@ type Choice struct {
 	Incomplete bool
 	// DropLeases removes all leases and their keys.
 	DropLeases bool
+	// Leases has those that have run out.
+	Leases rebuild.Leases
 }
 
 // CheckUnused returns an error if a directory has a plan. Other nodes can already have restored that one.
@@ -79,7 +82,7 @@ func (n Node) Prepare(ctx context.Context, c Choice, dir string, now time.Time) 
 	if _, err := p.Cluster(); err != nil {
 		return p, fmt.Errorf("the members %s cannot form a cluster (%w): add --alone to make this node the only member", Names(p.Members), err)
 	}
-	if p.SHA256, err = n.saveData(c.Path, p); err != nil {
+	if p.SHA256, err = n.saveData(ctx, c, p); err != nil {
 		return p, fmt.Errorf("write %s: %w", p.dataPath(), err)
 	}
 	if err := p.save(); err != nil {
@@ -104,14 +107,19 @@ func lockDir(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// saveData copies the data to the plan's directory, and returns its checksum.
-func (n Node) saveData(from string, p Plan) (string, error) {
+// saveData copies the data to the plan's directory, without the leases that have run out, and returns its checksum.
+func (n Node) saveData(ctx context.Context, c Choice, p Plan) (string, error) {
 	out, err := os.CreateTemp(p.dir, "."+dataFile)
 	if err != nil {
 		return "", err
 	}
 	defer os.Remove(out.Name()) // ignore the error, because after the rename the file does not exist
-	sum, err := copyFile(reserve.Guard{Data: n.DataDir}.Limit(out, p.dir), from)
+	sum, err := copyFile(reserve.Guard{Data: n.DataDir}.Limit(out, p.dir), c.Path)
+	if err == nil && c.Leases.EndsAny() {
+		if err = c.Leases.EndIn(ctx, out); err == nil {
+			sum, err = copyFile(io.Discard, out.Name())
+		}
+	}
 	if err := errors.Join(err, out.Sync(), out.Close()); err != nil {
 		return "", err
 	}

@@ -57,6 +57,13 @@ func (s Successor) build(ctx context.Context, dirs datadir.Dirs, how model.Build
 	job := NewCluster(dirs, s.Self, how.Token, how.Why)
 	job.PeerURL, job.End, job.Above, job.KeepLocks, job.Confirmed = how.PeerURL, how.End, how.Above, how.KeepLocks, how.Confirmed
 	job.Etcd, _ = s.Etcd.Version(ctx) // an unknown version must not prevent the recovery
+	if !how.KeepLocks {               // writes are missing, in which a lease can have ended
+		written := how.Snapshot.Until()
+		if how.Snapshot.Name == "" {
+			written = rebuild.LastWritten(dirs)
+		}
+		job.Expiry = rebuild.ExpirySince(written)
+	}
 	if how.Snapshot.Name != "" {
 		snapshot, err := s.download(ctx, dirs.Data, how.Snapshot)
 		if backup.LacksKey(err) {

@@ -25,8 +25,6 @@ type Data struct {
 	Cluster model.ClusterID
 	// Etcd is the version that has written the data, or empty.
 	Etcd string
-	// LeasedKeys are the keys that have a lease, sorted.
-	LeasedKeys []string
 	// Incomplete reports whether the data can lack writes of the chosen moment.
 	Incomplete bool
 }
@@ -69,7 +67,7 @@ type Store struct {
 }
 
 // Flags are the operator's decisions.
-type Flags struct{ OtherCluster, DropLeases bool }
+type Flags struct{ OtherCluster bool }
 
 // Verdict is the result of [Judge].
 type Verdict struct {
@@ -128,7 +126,6 @@ func Judge(d Data, n Node, f Flags) Verdict {
 		v.warn("%s", v.NewerOwnData)
 	}
 	v.compareAccess(d.Access, n.Own)
-	v.listLeases(d.LeasedKeys, f.DropLeases)
 	return v
 }
 

@@ -5,16 +5,20 @@ import "strings"
 // maxLeaseGroups limits the lines about keys with leases.
 const maxLeaseGroups = 10
 
-// listLeases says what happens to the keys with leases. It groups them by the first two parts of their names, so that
-// thousands of Kubernetes' events do not hide one lock.
-func (v *Verdict) listLeases(keys []string, drop bool) {
-	switch {
-	case len(keys) == 0:
-		return
-	case drop:
-		v.note("All leases are dropped, with these keys:")
-	default:
-		v.note("These keys return with their leases, each for its whole TTL. If one is the lock of another program, its earlier holder gets it back. To drop them, add --drop-leases:")
+// ListLeases says what happens to the keys with leases, which must be sorted. dropAll is the operator's decision.
+func (v *Verdict) ListLeases(kept, ended []string, dropAll bool) {
+	v.listKeys("These keys return with their leases, which can still be alive. To drop them, add --drop-leases:", kept)
+	if dropAll {
+		v.listKeys("All leases are dropped, with these keys:", ended)
+	} else {
+		v.listKeys("These keys do not return, because their holders have lost them since, or can have. To keep them, add --keep-leases:", ended)
+	}
+}
+
+// listKeys groups keys by the first two parts of their names, so that thousands of Kubernetes' events do not hide one lock.
+func (v *Verdict) listKeys(heading string, keys []string) {
+	if len(keys) > 0 {
+		v.note("%s", heading)
 	}
 	for groups := 0; len(keys) > 0; groups++ {
 		if groups == maxLeaseGroups {

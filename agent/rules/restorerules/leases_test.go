@@ -13,7 +13,7 @@ func TestLeasesInConfirmation(t *testing.T) {
 		keys = append(keys, fmt.Sprintf("/registry/events/ns%04d/event", i))
 	}
 	var v Verdict
-	v.listLeases(append(keys, "/service/db/leader", "/service/db/members/a", "lock\x1b"), false)
+	v.ListLeases(append(keys, "/service/db/leader", "/service/db/members/a", "lock\x1b"), nil, false)
 	const want = `add --drop-leases:
   "/registry/events/ns0000/event", and 2999 more below "/registry/events/"
   "/service/db/leader", and 1 more below "/service/db/"

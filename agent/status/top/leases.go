@@ -30,8 +30,8 @@ type lease struct{ id, ttl, keys int64 }
 func (l lease) group() int { return bits.Len64(uint64(l.ttl)) }
 
 func decodeLease(_ []byte, stored peek.Span) lease {
-	all, _ := readFields(stored)
-	return lease{id: all[fieldID], ttl: all[fieldTTL]}
+	all, _ := stored.Fields()
+	return lease{id: all[peek.FieldID], ttl: all[peek.FieldTTL]}
 }
 
 func (l *leases) add(one lease) {

@@ -5,18 +5,10 @@ import (
 	"encoding/binary"
 	"hash/maphash"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"github.com/quorumd/quorumd/agent/etcd/peek"
 )
 
-// This file decodes what etcd stores in its buckets. proto.Unmarshal would need each value in memory.
-
-// The fields of mvccpb.KeyValue and of leasepb.Lease.
-const (
-	fieldKey, fieldVersion, fieldValue, fieldLease = 1, 4, 5, 6
-	fieldID, fieldTTL                              = 1, 2
-)
+// This file decodes what etcd stores in its buckets.
 
 // A write is stored under its revision: two numbers, a separator between them, and a mark if it is a deletion.
 const revisionSize, deletionSize = 17, 18
@@ -39,41 +31,15 @@ type write struct {
 	version, lease int64
 }
 
-// fields has the value of each small field of a message. For a field with bytes, that is their number.
-type fields [fieldLease + 1]int64
-
-// readFields also returns the bytes of the field with the number fieldKey.
-func readFields(message peek.Span) (all fields, key peek.Span) {
-	for at := int64(0); at < message.Size() && !message.HasFailed(); {
-		head := message.Bytes(at, min(message.Size()-at, 2*binary.MaxVarintLen64))
-		number, kind, tagSize := protowire.ConsumeTag(head)
-		value, valueSize := protowire.ConsumeVarint(head[max(0, tagSize):])
-		if tagSize < 0 || valueSize < 0 || kind != protowire.VarintType && kind != protowire.BytesType {
-			message.Reject("an entry is invalid")
-			break
-		}
-		if at += int64(tagSize + valueSize); int(number) < len(all) {
-			all[number] = int64(value)
-		}
-		if kind == protowire.BytesType {
-			content := message.Part(at, int64(value))
-			if at += content.Size(); number == fieldKey {
-				key = content
-			}
-		}
-	}
-	return all, key
-}
-
 // decodeWrite keeps at most nameSize bytes of the key.
 func decodeWrite(revision []byte, stored peek.Span, nameSize int) write {
 	if len(revision) != revisionSize && len(revision) != deletionSize {
 		stored.Reject("a revision is invalid")
 		return write{}
 	}
-	all, key := readFields(stored)
+	all, key := stored.Fields()
 	w := write{revision: revisionIn(revision), isDeletion: len(revision) == deletionSize,
-		keySize: key.Size(), size: key.Size() + all[fieldValue], version: all[fieldVersion], lease: all[fieldLease]}
+		keySize: key.Size(), size: key.Size() + all[peek.FieldValue], version: all[peek.FieldVersion], lease: all[peek.FieldLease]}
 	var id maphash.Hash
 	id.SetSeed(seed)
 	for at := int64(0); at < key.Size(); at += peek.BufferSize {

@@ -49,6 +49,8 @@ has had yet. To keep those, give the data directory of an intact member.`,
 	cmd.Flags().BoolVar(&o.NoChecksum, "no-checksum", false, "the file is a copy of etcd's database (member/snap/db), which has no checksum")
 	cmd.Flags().BoolVar(&o.OtherCluster, "other-cluster", false, "allow a snapshot of another cluster, or one that was made before a restore")
 	cmd.Flags().BoolVar(&o.DropLeases, "drop-leases", false, "remove all leases and their keys, such as the events of Kubernetes")
+	cmd.Flags().BoolVar(&o.KeepLeases, "keep-leases", false, "also bring back the leases that have run out, with their keys")
+	cmd.MarkFlagsMutuallyExclusive("drop-leases", "keep-leases")
 	a.BackupKeyFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if o.Moment, err = moment.Moment(); err != nil {
@@ -90,10 +92,10 @@ func prepareRestore(ctx context.Context, a *cli.App, flags *cli.ControlPlaneFlag
 	if err != nil {
 		return err
 	}
-	previewData(ctx, a, data, o, verdict)
+	previewData(ctx, a, data, o, verdict.Verdict)
 	unread = errors.Join(data.Replayed.Unread.Err(), unread)
 	choice := controlplane.Choice{Path: data.Path, Contents: data.Contents, Cluster: data.Cluster, Above: verdict.Above,
-		Alone: alone, Incomplete: unread != nil, DropLeases: o.DropLeases}
+		Alone: alone, Incomplete: unread != nil, DropLeases: o.DropLeases, Leases: verdict.Leases}
 	p, err := node.Prepare(ctx, choice, flags.Dir, time.Now())
 	if err != nil {
 		return err
@@ -121,6 +123,9 @@ func prepareInstead(dataDir string, flags *cli.ControlPlaneFlags, o restore.Opti
 	}
 	if o.DropLeases {
 		args = append(args, "--drop-leases")
+	}
+	if o.KeepLeases {
+		args = append(args, "--keep-leases")
 	}
 	if flags.Manifest != "" {
 		args = append(args, "--manifest", flags.Manifest)

@@ -47,8 +47,8 @@ With backup.log.every, replace SNAPSHOT with --latest to lose only the last seco
 --revision or --time to go back to any moment. If the store cannot restore exactly that moment,
 the command refuses before it stops etcd.
 
-Keys with leases return, too, such as the locks of other programs. The command lists them
-before it asks. --drop-leases removes them and all leases, as if they had expired.
+A lease that has run out since does not return, and neither do its keys, such as the lock of
+another program. The command lists the keys with leases before it asks.
 
 Nothing is deleted. The old data stays next to the new data, in a directory whose name ends
 in .archive. If a command is interrupted, run it again to continue. 'quorumd status' names
@@ -62,7 +62,7 @@ members yourself with the commands that it prints.`,
   quorumd restore snapshots/cdf818194e3a8c32/00000000000000081239-k3j5l2ab
   quorumd restore s3://my-bucket/old/snapshot.db.gz --yes --output json
   quorumd restore --latest
-  quorumd restore --time 10m --drop-leases --dry-run
+  quorumd restore --time 10m --dry-run
   quorumd restore --revision 1819 --others-stopped
   quorumd restore --stop
   quorumd restore --join`,
@@ -76,6 +76,8 @@ members yourself with the commands that it prints.`,
 	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&o.DryRun, "dry-run", false, "check the data and this node, and change nothing; etcd can keep running")
 	f.BoolVar(&o.DropLeases, "drop-leases", false, "remove all leases and their keys, such as the locks of other programs")
+	f.BoolVar(&o.KeepLeases, "keep-leases", false, "also bring back the leases that have run out, with their keys")
+	cmd.MarkFlagsMutuallyExclusive("drop-leases", "keep-leases")
 	f.BoolVar(&o.OtherCluster, "other-cluster", false, "allow a snapshot of another cluster, or one that was made before a restore or a recovery")
 	f.BoolVar(&o.OthersStopped, "others-stopped", false, "the other nodes with old data are stopped, and do not start again on their own")
 	f.BoolVar(&o.NoChecksum, "no-checksum", false, "the file is a copy of etcd's database (member/snap/db), which has no checksum")
@@ -100,8 +102,8 @@ members yourself with the commands that it prints.`,
 		if o.Moment == nil && join == (len(args) == 1) {
 			return cli.UsageError{Err: errors.New("either a snapshot or --join is required, for example quorumd restore snapshot.db")}
 		}
-		if join && (o.DryRun || o.DropLeases) {
-			return cli.UsageError{Err: errors.New("--dry-run and --drop-leases are for the node that restores the data, so remove them or --join")}
+		if join && (o.DryRun || o.DropLeases || o.KeepLeases) {
+			return cli.UsageError{Err: errors.New("--dry-run and the flags for leases are for the node that restores the data, so remove them or --join")}
 		}
 		if join {
 			return runRejoin(ctx, a, yes)
