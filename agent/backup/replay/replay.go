@@ -213,7 +213,7 @@ func (p Replayer) forward(ctx context.Context, r backup.LogRange, b backup.Snaps
 		})
 		return err
 	})
-	if done.Complete && backup.LacksKey(unread) { // the reads run ahead of the replay
+	if done.Complete && !errors.Is(unread, backup.ErrLogDamaged) { // the reads run ahead of the replay
 		unread = nil
 	}
 	if errors.Is(unread, backup.ErrLogDamaged) {

@@ -76,7 +76,7 @@ type reader struct {
 // Read calls visit for each row, until an error. It returns the parts of the search that it could not read.
 func (q HistoryQuery) Read(ctx context.Context, p replay.Replayer, s replay.Search, visit func(HistoryRow) error) (unread replay.Unread, err error) {
 	r := &reader{HistoryQuery: q, visit: visit, shown: map[string]int64{}}
-	selected := keychange.Selection{Keys: keychange.Filter{Match: q.Patterns}, Writes: true, KeepAll: q.Values}
+	selected := keychange.Selection{Keys: keychange.Filter{Match: q.Patterns}, Writes: true, Brief: true, KeepAll: q.Values}
 	if q.Values {
 		if r.values, err = p.Temp(0); err != nil {
 			return nil, err

@@ -29,6 +29,9 @@ type Selection struct {
 	Keys Filter
 	// Writes also selects each write of these keys.
 	Writes bool
+	// Brief leaves out what needs most of the time: the Sum of a value that is not kept, and all of Object but the
+	// Marked of a new version.
+	Brief bool `json:",omitempty"`
 	// Run also selects the writes of this run of quorumd backup undelete, and keeps the values before them.
 	Run Run `json:",omitempty"`
 	// KeepDeleted keeps the values that the deletions in these revisions have removed. KeepAll keeps each value.
@@ -75,8 +78,8 @@ type Version struct {
 	// Revision is that of its write, and Created is that of the key's creation.
 	Revision, Created, Size int64
 	// Lease is 0 for a key without one, and TTL is that lease's, in seconds.
-	Lease, TTL int64 `json:",omitempty"`
-	Sum        Sum
+	Lease, TTL int64  `json:",omitempty"`
+	Sum        Sum    `json:",omitempty"`
 	Object     Object `json:",omitzero"`
 	// Offset is where a kept value begins in the file Selection.Values.
 	Offset int64 `json:",omitempty"`

@@ -88,6 +88,9 @@ func (s *selector) add(c *Change, e *mvccpb.Event) error {
 	event := keychange.Event{Key: e.Kv.Key}
 	if !deleted {
 		event.After = s.version(e.Kv, s.KeepAll)
+		if _, isMarked := s.marks[string(e.Kv.Key)]; isMarked && s.Brief {
+			event.After.Object.Marked = keychange.ReadObject(e.Kv.Value).Marked
+		}
 	}
 	if deleted || e.Kv.Version > 1 {
 		before := s.valueAt(e.Kv.Key, c.Revision-1)
@@ -166,8 +169,13 @@ func (s *selector) valueAt(key []byte, revision int64) *mvccpb.KeyValue {
 }
 
 func (s *selector) version(kv *mvccpb.KeyValue, keep bool) *keychange.Version {
-	v := &keychange.Version{Revision: kv.ModRevision, Created: kv.CreateRevision, Size: int64(len(kv.Value)), Lease: kv.Lease,
-		Sum: keychange.SumOf(kv.Value), Object: keychange.ReadObject(kv.Value)}
+	v := &keychange.Version{Revision: kv.ModRevision, Created: kv.CreateRevision, Size: int64(len(kv.Value)), Lease: kv.Lease}
+	if keep || !s.Brief {
+		v.Sum = keychange.SumOf(kv.Value)
+	}
+	if !s.Brief {
+		v.Object = keychange.ReadObject(kv.Value)
+	}
 	if kv.Lease != 0 {
 		v.TTL = s.ttlOf(kv.Lease)
 	}

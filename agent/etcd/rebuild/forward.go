@@ -13,8 +13,8 @@ import (
 	"runtime"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/cindex"
-	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumd/quorumd/agent/etcd/keychange"
 	"github.com/quorumd/quorumd/agent/etcd/logentry"
@@ -125,6 +125,9 @@ func (r *forwarding) isConfirmed() bool {
 }
 
 func (r *forwarding) applyAll(ctx context.Context, in logentry.Reader) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	next := decodeAhead(ctx, in)
 	for ctx.Err() == nil {
 		if err := r.saveIf(r.at.Index == r.Index || r.at.Revision == r.Revision); err != nil {
 			return err
@@ -133,16 +136,16 @@ func (r *forwarding) applyAll(ctx context.Context, in logentry.Reader) error {
 			r.result.Complete = true
 			return nil
 		}
-		e, err := logentry.Read(in)
-		if errors.Is(err, io.EOF) {
+		e := next()
+		if errors.Is(e.err, io.EOF) {
 			return r.saveIf(r.at.Time.Equal(r.Time))
-		} else if err != nil {
-			return err
+		} else if e.err != nil {
+			return e.err
 		}
 		if err := r.saveIf(!r.Time.IsZero() && e.Read.After(r.Time)); err != nil {
 			return err
 		}
-		if err := r.apply(e); err != nil {
+		if err := r.apply(e.Entry, e.request); err != nil {
 			r.result.Stopped = err.Error()
 			return nil
 		}
@@ -150,7 +153,7 @@ func (r *forwarding) applyAll(ctx context.Context, in logentry.Reader) error {
 	return context.Cause(ctx)
 }
 
-func (r *forwarding) apply(e logentry.Entry) error {
+func (r *forwarding) apply(e logentry.Entry, request *pb.InternalRaftRequest) error {
 	if e.Index != r.at.Index+1 || e.Term < r.at.Term {
 		return fmt.Errorf("entry %d of term %d cannot follow entry %d of term %d", e.Index, e.Term, r.at.Index, r.at.Term)
 	}
@@ -158,7 +161,7 @@ func (r *forwarding) apply(e logentry.Entry) error {
 	if r.Watch && r.Select != nil {
 		r.watcher.selector.before(e)
 	}
-	request, result, err := r.db.applyEntry(&raftpb.Entry{Index: &e.Index, Term: &e.Term, Type: new(raftpb.EntryType(e.Type)), Data: e.Data})
+	result, err := r.db.applyRequest(e.Index, request)
 	if err != nil {
 		return err
 	}

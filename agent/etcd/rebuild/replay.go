@@ -11,7 +11,6 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
-	"go.etcd.io/etcd/pkg/v3/wait"
 	"go.etcd.io/etcd/server/v3/auth"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3alarm"
@@ -185,8 +184,7 @@ type database struct {
 	users   auth.AuthStore
 	alarms  *v3alarm.AlarmStore
 	applier apply.UberApplier
-	clients wait.Wait // has none, so the applier skips reads
-	version string    // of the cluster that has written the log, or empty if it is unknown
+	version string // of the cluster that has written the log, or empty if it is unknown
 }
 
 // minLeaseTTL is the TTL to which etcd raises shorter leases, with the default election timeout. The log
@@ -202,7 +200,7 @@ func openDatabase(path, version string) (*database, error) {
 	cluster := membership.NewCluster(log)
 	lessor := lease.NewLessor(log, be, cluster, lease.LessorConfig{MinLeaseTTL: minLeaseTTL})
 	kv := mvcc.New(log, be, lessor, mvcc.StoreConfig{CompactionSleepInterval: time.Nanosecond}) // no client needs the pauses
-	db := &database{be: be, lessor: lessor, kv: kv, clients: wait.New(), version: version}
+	db := &database{be: be, lessor: lessor, kv: kv, version: version}
 	tokens, err := auth.NewTokenProvider(log, "", nil, 0)
 	if err != nil {
 		return nil, errors.Join(err, db.close())
@@ -230,38 +228,44 @@ func (db *database) close() error {
 // apply applies an entry. It skips entries that change the members or their versions, because the
 // new cluster has its own members.
 func (db *database) apply(e *raftpb.Entry) error {
-	_, _, err := db.applyEntry(e)
+	_, err := db.applyRequest(e.GetIndex(), requestIn(e.GetType(), e.Data))
 	return err
 }
 
-// applyEntry is like apply, but also returns the request and its result. Both can be nil.
-func (db *database) applyEntry(e *raftpb.Entry) (*etcdserverpb.InternalRaftRequest, *apply.Result, error) {
-	if e.GetType() != raftpb.EntryNormal || len(e.Data) == 0 {
-		return nil, nil, nil
-	}
+// requestIn returns nil for an entry without a request, and for one of etcd 3.5 about members or versions, in the
+// format of API v2.
+func requestIn(kind raftpb.EntryType, data []byte) *etcdserverpb.InternalRaftRequest {
 	r := new(etcdserverpb.InternalRaftRequest)
-	if err := proto.Unmarshal(e.Data, r); err != nil {
-		return nil, nil, nil // this is an entry of etcd 3.5 about members or versions, in the format of API v2
+	if kind != raftpb.EntryNormal || len(data) == 0 || proto.Unmarshal(data, r) != nil {
+		return nil
+	}
+	return r
+}
+
+// applyRequest is like apply, but also returns the result. The request and the result can be nil.
+func (db *database) applyRequest(index uint64, r *etcdserverpb.InternalRaftRequest) (*apply.Result, error) {
+	if r == nil || r.Range != nil || r.AuthUserGet != nil || r.AuthRoleGet != nil || r.AuthStatus != nil {
+		return nil, nil
 	}
 	if lowered := r.ClusterVersionSet.GetVer(); Newer(db.version, lowered) {
 		db.version = lowered
 	}
 	if r.ClusterVersionSet != nil || r.ClusterMemberAttrSet != nil || r.DowngradeInfoSet != nil {
-		return nil, nil, checkSupported(r.ClusterVersionSet.GetVer())
+		return nil, checkSupported(r.ClusterVersionSet.GetVer())
 	}
 	if unknown := r.ProtoReflect().GetUnknown(); len(unknown) > 0 {
 		if field, _, _ := protowire.ConsumeTag(unknown); field == fieldV2 {
-			return nil, nil, nil
+			return nil, nil
 		}
-		return nil, nil, fmt.Errorf("entry %d contains a request that this quorumd does not know: install a newer quorumd", e.GetIndex())
+		return nil, fmt.Errorf("entry %d contains a request that this quorumd does not know: install a newer quorumd", index)
 	}
 	// Most refusals are ordinary. If a lease does not exist, for example, etcd has returned the same
 	// error to the client.
-	result, _ := apply.Apply(zap.NewNop(), e, db.applier, db.clients, membership.ApplyBoth)
+	result := db.applier.Apply(&apply.InternalRaftRequestWrapper{InternalRaftRequest: r, SkipRangeExecution: r.Txn != nil}, membership.ApplyBoth)
 	if result != nil && result.Err != nil && db.mayHaveApplied(r, result.Err) {
-		return nil, nil, fmt.Errorf("quorumd cannot apply entry %d (%v), but %w", e.GetIndex(), result.Err, ErrUncertain)
+		return nil, fmt.Errorf("quorumd cannot apply entry %d (%v), but %w", index, result.Err, ErrUncertain)
 	}
-	return r, result, nil
+	return result, nil
 }
 
 // fieldV2 is the number of InternalRaftRequest.v2, which etcd 3.7 has removed.

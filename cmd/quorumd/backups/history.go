@@ -1,7 +1,6 @@
 package backups
 
 import (
-	"bufio"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -71,7 +70,7 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
 			return err
 		}
 		seen := witnessFor(ctx, a, from)
-		h := &historyPrinter{out: bufio.NewWriter(a.UI.Out), asJSON: output.Value == "json", shared: gatewayNames(cfg.Etcd),
+		h := &historyPrinter{out: newPromptWriter(a.UI.Out), asJSON: output.Value == "json", shared: gatewayNames(cfg.Etcd),
 			last: undelete.Last{Patterns: q.Patterns}}
 		began, unread, err := undelete.KeyHistory(ctx, cfg, store, id, q, seen.Witness, a.Step, h.print)
 		if err != nil {
@@ -88,7 +87,7 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
 
 // historyPrinter prints each row at once, so its columns have fixed widths.
 type historyPrinter struct {
-	out    *bufio.Writer
+	out    *promptWriter
 	asJSON bool
 	shared []string // see gatewayNames
 	rows   int
@@ -132,7 +131,7 @@ func (h *historyPrinter) print(v undelete.HistoryRow) error {
 	if v.Value != nil {
 		fmt.Fprintf(h.out, "  %q\n", v.Value)
 	}
-	return h.out.Flush()
+	return h.out.Err()
 }
 
 // printHeading separates the histories of a cluster, because they can have the same revisions.
