@@ -224,22 +224,26 @@ func measureReplay(ctx context.Context, b *bench) error {
 				_, err = awaitLog(ctx, f)
 			}
 		}
-		var short, faster, longer, memory, larger []float64
+		var short, faster, fasterLong, longer, listing, memory, larger []float64
 		for run := 0; run < 3 && err == nil; run++ {
 			began := time.Now()
 			_, errClient := without.run(ctx, n, 1, 0)
 			client := time.Since(began).Seconds()
 			one, oneMiB, errOne := b.export(ctx, f, first+int64(n))
 			ten, tenMiB, errTen := b.export(ctx, f, first+int64(10*n))
+			history, _, errHistory := b.history(ctx, f, 1+10*n)
+			fasterLong, listing = append(fasterLong, 10*client/ten), append(listing, history/ten)
 			b.say("replay: client %.1f s, replay %.1f s with %.0f MiB, ten times the log %.1f s with %.0f MiB", client, one, oneMiB, ten, tenMiB)
 			short, faster, longer = append(short, one), append(faster, client/one), append(longer, ten/one)
-			memory, larger, err = append(memory, oneMiB), append(larger, tenMiB/oneMiB), errors.Join(errClient, errOne, errTen)
+			memory, larger, err = append(memory, oneMiB), append(larger, tenMiB/oneMiB), errors.Join(errClient, errOne, errTen, errHistory)
 		}
 		if err != nil {
 			return err
 		}
 		b.add("replay", fmt.Sprintf("time of an export after %d writes", n), "s", short)
 		b.add("replay", "how much faster than the same writes of a client", "x", faster).atLeast(5)
+		b.add("replay", "the same with ten times the log", "x", fasterLong).atLeast(15)
+		b.add("replay", "a history of all these writes, compared with their export", "x", listing).atMost(2)
 		b.add("replay", "time with ten times the log", "x", longer).atMost(12)
 		b.add("replay", "highest resident memory of the export", "MiB", memory)
 		b.add("replay", "memory with ten times the log", "x", larger).atMost(1.25)

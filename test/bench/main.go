@@ -35,6 +35,7 @@
 //	         like booted, backup and log, and with their flags, but each of three members has its own store
 //	replay   how long a replay of the log takes, compared with the same writes of a client
 //	history  how the time and the memory of quorumd backup history grow with the log
+//	week     how long quorumd backup history takes for a week of log in a distant bucket
 //	undelete how the time of quorumd backup undelete grows; whether 100,000 keys cause an election
 //	verify   how much longer a write takes while the data is compared; what that adds to a leave
 //	top      how much longer a write takes while quorumd top reads 1 GB; whether a lease ends; its memory
@@ -137,6 +138,7 @@ var parts = []struct {
 	{"local-log", measureLocalLog},
 	{"replay", measureReplay},
 	{"history", measureHistory},
+	{"week", measureWeek},
 	{"undelete", measureUndelete},
 	{"verify", measureVerify},
 	{"top", measureTop},
@@ -182,7 +184,7 @@ func newRoot() *cobra.Command {
 	f.IntSliceVar(&o.sizes, "sizes", []int{3, 5}, `cluster sizes for the parts "replace" and "stuck"`)
 	f.IntSliceVar(&o.waiters, "waiters", []int{100, 1000, 5000}, `numbers of waiting nodes for the part "lock"`)
 	f.IntVar(&o.mib, "mib", values, `size of the large database for the parts "defrag" and "recover", in MiB`)
-	f.Float64Var(&o.scale, "scale", 1, `factor for the sizes of the databases in the parts "backup", "history", "undelete", "verify", "top", "top-files", "compress", "encrypt" and "upload"`)
+	f.Float64Var(&o.scale, "scale", 1, `factor for the sizes of the databases in the parts "backup", "history", "week", "undelete", "verify", "top", "top-files", "compress", "encrypt" and "upload"`)
 	f.StringVar(&o.etcd, "etcd", "3.6", "minor version of etcd; must be the name of a directory in test/world/etcd")
 	f.StringVar(&o.quorumd, "quorumd", "", "path of the agent's stripped binary (default: build the agent from this checkout)")
 	f.StringVar(&o.logs, "logs", "", "directory for the logs of all nodes (default: no logs)")
