@@ -19,7 +19,8 @@
 //	agent/member    this node's etcd: etcdunit runs it, etcdchange changes it, and sampler watches it
 //	                  platform: which node this is, on AWS or in a list   kubeadm   etcdctl
 //	agent/backup    the store, in S3 or a directory: upload writes to it, replay and source read it,
-//	                  mistakes finds deletions, undelete undoes them, backupkey encrypts, access opens it
+//	                  mistakes finds deletions, undelete undoes them, backupkey encrypts, access opens it,
+//	                  and tryrestore tests it
 //	agent/status    what operators read: doctor, events, top, monitoring (the alerts) and manual
 //	agent/api       what the agent serves: the page, peer (agents), control (commands) and fleetlock
 //	agent/restore   builds a new cluster from old data: quorumd restore, successor (a recovery),

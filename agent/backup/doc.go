@@ -21,6 +21,7 @@
 //	successors/<cluster id>                           after the loss of this cluster: the new
 //	                                                  cluster that continues with its data
 //	log/<cluster id>/<range>/...                      segments of etcd's log, see log_segment.go
+//	restore-tests/<cluster name>.json                 the result of the last test of a restore
 //	store-id                                          only on the disk of a node, see [Store.ID]
 //
 // The buckets of earlier releases have a lifecycle rule that deletes old files in snapshots/, but

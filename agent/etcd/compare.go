@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,11 +27,7 @@ const (
 // so the voters do that one after the other. The result has an error for each voter that has no hash.
 func (c *Client) Compare(ctx context.Context, list model.MemberList, task model.CompareData) model.Comparison {
 	if task.AfterWrite {
-		// After an error, the revision shows whether there was a write.
-		_ = c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
-			_, err := e.cl.Put(ctx, c.prefix()+"verify", string(c.cfg.Self.Instance))
-			return err
-		})
+		c.Touch(ctx)
 	}
 	var result model.Comparison
 	for range compareAttempts {
@@ -41,12 +38,32 @@ func (c *Client) Compare(ctx context.Context, list model.MemberList, task model.
 				break
 			}
 		}
-		if result = all.compare(ctx); !all.compactedMeanwhile() {
+		if result = all.compare(ctx, task.Revision); !all.compactedMeanwhile() {
 			break
 		}
 	}
 	result.Cluster = list.Cluster
 	return result
+}
+
+// Touch changes a key of the agents, so that the revision is a new one. Only the revision shows whether that has worked.
+func (c *Client) Touch(ctx context.Context) {
+	_ = c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
+		_, err := e.cl.Put(ctx, c.prefix()+"verify", string(c.cfg.Self.Instance))
+		return err
+	})
+}
+
+// AgreedHash returns the hash on which the voters of a cluster agree at a revision.
+func (c *Client) AgreedHash(ctx context.Context, cluster model.ClusterID, revision int64) (model.AgreedHash, error) {
+	list, err := c.Members(ctx)
+	if err != nil {
+		return model.AgreedHash{}, err
+	}
+	if list.Cluster != cluster {
+		return model.AgreedHash{}, fmt.Errorf("the members belong to cluster %s", list.Cluster)
+	}
+	return c.Compare(ctx, list, model.CompareData{Revision: revision}).Agreement()
 }
 
 // hasher reads the hash of one voter.
@@ -76,10 +93,10 @@ func (c *Client) newHashers(list model.MemberList) (all hashers) {
 	return all
 }
 
-func (all hashers) compare(ctx context.Context) (result model.Comparison) {
+func (all hashers) compare(ctx context.Context, revision int64) (result model.Comparison) {
 	all.atOnce(func(h *hasher) { h.load(ctx) })
 	all.atOnce(func(h *hasher) { h.First, h.err = h.revision(ctx) })
-	result.Revision = all.commonRevision()
+	result.Revision = cmp.Or(revision, all.commonRevision())
 	for _, h := range all {
 		if h.err == nil {
 			result.Index = max(result.Index, h.status.RaftIndex)

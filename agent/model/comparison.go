@@ -19,6 +19,8 @@ type CompareData struct {
 	Compacted int64
 	// StoredHash is the revision of a compaction whose hash each voter is known to have, or 0.
 	StoredHash int64
+	// Revision is the revision to hash, or 0 for the newest one.
+	Revision int64
 }
 
 func (CompareData) task() {}

@@ -129,6 +129,8 @@ type Decision struct {
 	SavedUntil time.Time
 	// SavedLocally reports whether the store of any agent is on the disk of its machine, and so ends with it.
 	SavedLocally bool
+	// RestoreTest is the last test of this node's store that any agent knows, or nil.
+	RestoreTest *RestoreTest
 	// Repaired is when this node last replaced its member because of wrong data, or zero.
 	Repaired time.Time
 	// Recovered is this node's own recovery while the warning Recovered describes it, or nil.

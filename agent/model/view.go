@@ -40,6 +40,10 @@ type View struct {
 	Log KnownBackup
 	// LogCheck is what this agent has learned from its checks of the stored log.
 	LogCheck LogCheck
+	// RestoreTest is the last test of this node's store that this agent has run or read, or nil.
+	RestoreTest *RestoreTest
+	// HashesForTest reports whether the members hash their data for this agent's test of a restore.
+	HashesForTest bool
 	// NoBackupRoom is the directory of the backups if the next one would take etcd's reserve, or empty.
 	NoBackupRoom string
 	// Breaks are those that this node has seen, or has learned from its store and the other agents. The oldest is
@@ -330,6 +334,8 @@ type Peer struct {
 	NamedBackup NamedBackup
 	// Log is that agent's part in the uploads of the log.
 	Log LogReport
+	// RestoreTest is Decision.RestoreTest of that agent.
+	RestoreTest *RestoreTest
 	// NoBackupRoom is View.NoBackupRoom of that agent.
 	NoBackupRoom string
 	// BackupKeys is View.BackupKeys of that agent.

@@ -87,7 +87,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	if d.LogRole = maintain.LogRole(p); d.LogRole != "" {
 		d.SavedUntil = maintain.SavedUntil(p)
 	}
-	d.SavedLocally = maintain.SavedLocally(p)
+	d.SavedLocally, d.RestoreTest = maintain.SavedLocally(p), p.RestoreTest()
 	if d.LogRole.Makes() {
 		d.Tasks = append(d.Tasks, model.UploadLog{})
 	}

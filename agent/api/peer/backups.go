@@ -31,6 +31,8 @@ type Backups struct {
 	ClaimsTurn bool `json:"claims_turn,omitempty"`
 	// Keys is null unless the agent encrypts, or has found an encrypted backup.
 	Keys *model.BackupKeys `json:"keys,omitempty"`
+	// RestoreTest is the last test of a restore from this node's store, or null.
+	RestoreTest *model.RestoreTest `json:"restore_test,omitempty"`
 	// Log is null without backup.log.every.
 	Log *BackupLog `json:"log,omitempty"`
 }
@@ -118,7 +120,7 @@ func fromBackups(v model.View, d model.Decision) *Backups {
 		return nil
 	}
 	return &Backups{Role: d.BackupRole, Newest: fromBackupAge(d.NewestBackup.AgeAt(v.Now)), Found: fromBackupAge(v.Backup.AgeAt(v.Now)),
-		FoundName: v.NamedBackup.Name, FoundTime: v.NamedBackup.Time, NoRoom: limitText(v.NoBackupRoom), Log: fromLog(v, d),
+		FoundName: v.NamedBackup.Name, FoundTime: v.NamedBackup.Time, NoRoom: limitText(v.NoBackupRoom), Log: fromLog(v, d), RestoreTest: d.RestoreTest,
 		StoreID: v.StoreUse.ID, EndsWithNodes: d.SavedLocally, Local: v.StoreUse.Local, ClaimsTurn: v.StoreUse.ClaimsTurn, Keys: fromBackupKeys(v.BackupKeys)}
 }
 
@@ -144,6 +146,16 @@ func (s Status) noBackupRoom() string {
 		return ""
 	}
 	return limitText(s.Backups.NoRoom)
+}
+
+// restoreTest returns nil if another agent reports no valid test.
+func (s Status) restoreTest() *model.RestoreTest {
+	if s.Backups == nil || s.Backups.RestoreTest == nil || !s.Backups.RestoreTest.Valid() {
+		return nil
+	}
+	t := *s.Backups.RestoreTest
+	t.Why, t.Snapshot, t.Node = limitText(t.Why), limitText(t.Snapshot), model.InstanceID(limitText(string(t.Node)))
+	return &t
 }
 
 func (s Status) storeUse() model.StoreUse {

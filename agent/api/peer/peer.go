@@ -27,6 +27,7 @@ func (s Status) Peer() model.Peer {
 	p.StoreUse, p.BackupKeys = s.storeUse(), s.backupKeys()
 	p.BackupRole, p.Backup = s.backups()
 	p.NamedBackup, p.Log, p.NoBackupRoom = s.namedBackup(), s.log(), s.noBackupRoom()
+	p.RestoreTest = s.restoreTest()
 	p.Breaks = s.breaks()
 	p.ListHash, p.Fence = s.list()
 	p.Readiness = s.Readiness.policy()

@@ -30,6 +30,8 @@ type Replayer struct {
 	Guard reserve.Guard
 	// Report is called at the beginning of each long step.
 	Report func(step string)
+	// Rate limits the unpacked bytes of snapshots and entries in a second, unless it is 0.
+	Rate int64
 
 	// passed is called for each entry before a replay gets it. It can be nil.
 	passed func(logentry.Entry)
@@ -204,6 +206,7 @@ func (p Replayer) forward(ctx context.Context, r backup.LogRange, b backup.Snaps
 	f.Base, f.Taken = Path(base), b.Time
 	err = p.Guard.Watch(ctx, dirs, func(ctx context.Context) (err error) {
 		done, err = f.RunChild(ctx, func(yield func(logentry.Entry) bool) {
+			yield = p.pacedEntries(ctx, yield)
 			unread = p.Store.ReadLog(ctx, r, c.Applied+1, func(e logentry.Entry) bool {
 				if p.passed != nil {
 					p.passed(e)
@@ -227,7 +230,7 @@ func (p Replayer) download(ctx context.Context, b backup.Snapshot) (f *os.File, 
 	if f, err = p.Temp(b.Size); err != nil {
 		return nil, c, err
 	}
-	if err = p.Store.Download(ctx, b, p.Guard.Limit(f, filepath.Dir(f.Name()))); err == nil {
+	if err = p.Store.Download(ctx, b, p.paced(ctx, p.Guard.Limit(f, filepath.Dir(f.Name())))); err == nil {
 		c, err = rebuild.Describe(ctx, Path(f), true) // Download has checked the checksum
 	}
 	if err != nil {

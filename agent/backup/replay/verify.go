@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/backup"
@@ -22,8 +24,8 @@ type Verified struct {
 
 // Verify replays the log from the previous snapshot to b, and compares the data. A mark checks only the
 // revision, so only this finds wrong values, leases or users. If the log does not reach b yet, Verify
-// takes the last snapshot that it reaches, and replays the rest of the log. With toEnd, it also replays the entries after b.
-func (p Replayer) Verify(ctx context.Context, b backup.Snapshot, toEnd bool) (v Verified, err error) {
+// takes the last snapshot that it reaches, and replays the rest of the log.
+func (p Replayer) Verify(ctx context.Context, b backup.Snapshot) (v Verified, err error) {
 	for r, err := range p.Store.LogRanges(ctx, b.Cluster) {
 		if err == nil && (r.Began.After(b.Time) || !r.SharesHistory(b.Name)) {
 			continue
@@ -39,22 +41,29 @@ func (p Replayer) Verify(ctx context.Context, b backup.Snapshot, toEnd bool) (v 
 		}
 		break
 	}
-	if !toEnd {
-		return v, nil
-	}
-	r, err := p.Store.LogAfter(ctx, b)
-	if err != nil || r.Name == "" {
-		return v, err
-	}
-	result, err := p.After(ctx, b, r, r.Mark)
-	if err != nil {
-		return v, fmt.Errorf("the log after %s cannot be restored: %w; to begin again with a new snapshot, run: quorumd backup now", b.Name, err)
+	return v, nil
+}
+
+// Whole returns the data at the last mark of a range that follows a snapshot, or the snapshot itself for a zero range.
+// Unlike a restore, it fails if that snapshot is damaged, also if an older one can replace it.
+func (p Replayer) Whole(ctx context.Context, b backup.Snapshot, r backup.LogRange) (*os.File, error) {
+	var result Result
+	if r.Name != "" {
+		var err error
+		if result, err = p.After(ctx, b, r, r.Mark); err != nil {
+			return nil, fmt.Errorf("the log after %s cannot be restored: %w", b.Name, err)
+		}
 	}
 	if result.File == nil {
-		return v, nil
+		f, _, err := p.download(ctx, b)
+		return f, err
 	}
-	v.End = result.At
-	return v, result.File.Close()
+	if result.Base.Name != b.Name {
+		if err := p.Store.Download(ctx, b, p.paced(ctx, io.Discard)); err != nil {
+			return nil, errors.Join(err, result.File.Close())
+		}
+	}
+	return result.File, nil
 }
 
 // verifyRest replays the end of a range, from the last snapshot before it. It returns zero if the range has no

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
@@ -83,6 +85,36 @@ func (p Replayer) VerifyAll(ctx context.Context, cluster model.ClusterID, verifi
 		faults = append(faults, err, p.verifyPairs(ctx, r, verified))
 	}
 	return errors.Join(faults...)
+}
+
+// VerifyStore is like [Replayer.VerifyAll] for the logs of all clusters. It also reads each snapshot that these replays
+// have not compared, and returns the number of snapshots.
+func (p Replayer) VerifyStore(ctx context.Context, verified func(Verified)) (snapshots int, _ error) {
+	clusters, err := p.Store.LogClusters(ctx)
+	faults, compared := []error{err}, map[string]bool{}
+	for _, id := range clusters {
+		_, err := p.VerifyNames(ctx, id)
+		faults = append(faults, err, p.VerifyAll(ctx, id, func(v Verified) {
+			compared[v.From], compared[v.To] = true, true
+			verified(v)
+		}))
+	}
+	all, err := p.Store.List(ctx, 0, 0)
+	faults = append(faults, err)
+	for _, b := range all {
+		if compared[b.Name] || ctx.Err() != nil {
+			continue
+		}
+		p.Report("downloading " + b.Name)
+		err := p.Store.Download(ctx, b, p.paced(ctx, io.Discard))
+		if errors.Is(err, fs.ErrNotExist) {
+			if _, gone := p.Store.Info(ctx, b.Name); errors.Is(gone, fs.ErrNotExist) {
+				continue // an agent has just deleted this old backup
+			}
+		}
+		faults = append(faults, err)
+	}
+	return len(all), errors.Join(append(faults, context.Cause(ctx))...)
 }
 
 // verifyPairs replays a range from each snapshot to the next one, the newest first.

@@ -23,6 +23,11 @@ func Replayer(cfg config.Config, store *backup.Store, report func(step string)) 
 	return replayerIn(store, TempDirs(cfg.Etcd.DataDir), GuardOf(cfg), report)
 }
 
+// ReplayerFor is like [Replayer] for the agent, which knows the directories that etcd really uses.
+func ReplayerFor(store *backup.Store, guard reserve.Guard) replay.Replayer {
+	return replayerIn(store, TempDirs(guard.Data), guard, func(string) {})
+}
+
 // TempDirs returns the possible directories for an unpacked snapshot. /tmp is not among them, because
 // it is usually in memory.
 func TempDirs(dataDir string) []string {

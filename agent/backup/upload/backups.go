@@ -257,7 +257,7 @@ func (b *Backups) send(ctx context.Context, member string, info backup.Snapshot,
 		counted := io.TeeReader(r, writerFunc(func(p []byte) (int, error) {
 			sent += int64(len(p))
 			progress(sent)
-			return len(p), pace(ctx, info.Time, sent, rate)
+			return len(p), sleep.Pace(ctx, info.Time, sent, rate)
 		}))
 		s, err = upload(ctx, counted, info)
 		return err
@@ -274,22 +274,6 @@ func (b *Backups) publish(ctx context.Context, s backup.Snapshot) error {
 		b.newestKeys.Store(&s.Recipients)
 	}
 	b.Log.Info("uploaded backup", "backup", s.Name, "bytes", s.Size, "final", s.Final, "data", s.Standing(), "seconds", time.Since(s.Time).Seconds())
-	return nil
-}
-
-// pace waits if a backup has sent more bytes per second than rate, unless that is 0. Without this
-// limit, the backup would use so much CPU time and network that clients wait longer for their writes.
-func pace(ctx context.Context, began time.Time, sent, rate int64) error {
-	if rate == 0 {
-		return nil
-	}
-	early := time.Until(began.Add(time.Duration(float64(sent) / float64(rate) * float64(time.Second))))
-	if early < 10*time.Millisecond {
-		return nil // do not wait after each small part
-	}
-	if !sleep.For(ctx, early) {
-		return context.Cause(ctx)
-	}
 	return nil
 }
 

@@ -128,6 +128,7 @@ func New(opts Options, deps Deps) *Agent {
 	}
 	if deps.Backups != nil {
 		a.metrics.backups = newBackupMetrics(opts.Metrics)
+		a.registerRestoreTest(opts.Metrics)
 	}
 	if deps.Probes != nil {
 		opts.Metrics.MustRegister(vitalsCollector{a.Published})

@@ -78,6 +78,7 @@ func childCommand(ctx context.Context, gcPercent string) linux.Child {
 type childJob struct {
 	Job
 	Forward   *Forward `json:",omitempty"`
+	Hash      *hashJob `json:",omitempty"`
 	OnlyBuild bool     `json:",omitempty"`
 }
 
@@ -172,6 +173,8 @@ func Child(ctx context.Context, in io.Reader, out io.Writer) (err error) {
 	send := func(m childOutput) { _ = json.NewEncoder(out).Encode(m) } // it fails only if the parent no longer reads
 	if j.Forward != nil {
 		err = j.Forward.run(ctx, io.MultiReader(decoder.Buffered(), in), out)
+	} else if j.Hash != nil {
+		err = j.Hash.run(ctx, out)
 	} else {
 		err = runJob(ctx, j.Job, j.OnlyBuild, func(step string) { send(childOutput{Step: step}) })
 	}

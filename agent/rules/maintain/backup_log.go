@@ -69,6 +69,9 @@ func SavedUntil(p *know.Pass) time.Time {
 			return time.Time{}
 		}
 	}
+	if t := p.RestoreTest(); t != nil && t.Verdict == model.TestFailed && !p.State.Backups.Newest.Taken.After(t.Time) {
+		return time.Time{} // until a new snapshot
+	}
 	return saved
 }
 

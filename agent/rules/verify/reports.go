@@ -10,7 +10,7 @@ import (
 // Report returns what this agent publishes for the other agents.
 func Report(p *know.Pass) model.VerifyReport {
 	t := p.State.Verify
-	return model.VerifyReport{Findings: t.Findings, Own: t.Own.Rebased(p.Now, zeroTime), Comparing: t.Running, Rejoins: Rejoins(p), Released: lock.RefusedRelease(p),
+	return model.VerifyReport{Findings: t.Findings, Own: t.Own.Rebased(p.Now, zeroTime), Comparing: t.Running || p.View.HashesForTest, Rejoins: Rejoins(p), Released: lock.RefusedRelease(p),
 		Repaired: WasRepaired(p), Refusal: Refusal(p), Copy: ownCopy(p)}
 }
 

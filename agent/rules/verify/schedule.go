@@ -73,13 +73,14 @@ func startInTurn(p *know.Pass, kind hashKind) {
 	}
 }
 
+// otherCompares also counts the hashes for this agent's test of a restore.
 func otherCompares(p *know.Pass) bool {
 	for _, f := range p.View.Peers {
 		if f.Value.Verify.Comparing && know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) {
 			return true
 		}
 	}
-	return false
+	return p.View.HashesForTest
 }
 
 // MayBeHashing reports whether a comparison explains why a member has not responded since the given time.

@@ -66,6 +66,7 @@ const (
 	Repair          Kind = "repair"
 	Recovery        Kind = "recovery"
 	Restore         Kind = "restore"
+	RestoreTest     Kind = "restore-test"
 	Loss            Kind = "loss"
 	Outage          Kind = "outage"
 	Disconnection   Kind = "disconnection"
@@ -73,7 +74,7 @@ const (
 
 // Kinds returns the kinds that this release reports.
 func Kinds() []Kind {
-	return []Kind{Join, Leave, Removal, Reboot, Lock, Pause, Election, Change, Defragmentation, Repair, Recovery, Restore, Loss, Outage, Disconnection}
+	return []Kind{Join, Leave, Removal, Reboot, Lock, Pause, Election, Change, Defragmentation, Repair, Recovery, Restore, RestoreTest, Loss, Outage, Disconnection}
 }
 
 // Cause says in one word why an event has begun. An outage has a [model.Reason] instead of these.
@@ -107,6 +108,7 @@ const (
 	AllWritesKept    Cause = "all-writes-kept"
 	FinalBackup      Cause = "final-backup"
 	DataWentBack     Cause = "data-went-back"
+	Schedule         Cause = "schedule"
 )
 
 // Outcome says in one word how an event has ended.

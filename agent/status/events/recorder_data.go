@@ -71,6 +71,13 @@ func (r *Recorder) Restored(cluster model.ClusterID, at time.Time, data string, 
 	})
 }
 
+// Tested records a test of a restore. It can be repeated, on any node.
+func (r *Recorder) Tested(t model.RestoreTest) {
+	outcome := map[model.TestVerdict]Outcome{model.TestPassed: Done, model.TestFailed: Failed, model.TestNotRun: Canceled}[t.Verdict]
+	e := newEvent(RestoreTest, Beginning{Time: t.Time, Node: t.Node, Cause: Schedule, Detail: t.Range()})
+	r.update(func() { r.add(ended(e, t.Ended(), outcome, t.Finding())) })
+}
+
 func (r *Recorder) wasReplacedSince(t time.Time) bool {
 	return slices.ContainsFunc(r.state.Events, func(e Event) bool {
 		return (e.Kind == Recovery || e.Kind == Restore) && e.Time.After(t)

@@ -179,6 +179,14 @@ groups:
     annotations:
       summary: "a stored log is late, and the best store can lack the writes of the last {{ $value | humanizeDuration }}"
       runbook: "quorumd explain BackupLogOverdue"
+  - alert: RestoreTestOverdue
+    # Each node reports the test of its own store. A test that fails also causes QuorumdWarning.
+    expr: time() - min by (job, cluster) (quorumd_restore_test_passed_timestamp_seconds) > 48 * 3600
+    for: 3h # the first test of a large database takes a while
+    labels: {severity: ticket}
+    annotations:
+      summary: "no test has shown for two days that the backups of etcd can be restored"
+      runbook: "quorumd explain RestoreTestOverdue"
   - alert: QuorumdWarning
     # Recovered has its own alert, unless all agents are of a release without its metric.
     # BackupLate, LogLate and DataWentBack have their own alerts. EtcdFailing ends with each start of etcd, so the second part

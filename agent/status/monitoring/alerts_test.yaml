@@ -164,6 +164,18 @@ tests:
   - {eval_time: 6m, alertname: QuorumdWarning}
   - {eval_time: 9m, alertname: BackupLogOverdue}
 
+- name: the tests of one store stop passing, and a new node has none for an hour
+  interval: 5m
+  input_series:
+  - {series: 'quorumd_restore_test_passed_timestamp_seconds{job="quorumd",cluster="stale",instance="a"}', values: '0+300x60'}
+  - {series: 'quorumd_restore_test_passed_timestamp_seconds{job="quorumd",cluster="stale",instance="b"}', values: '-180000x60'}
+  - {series: 'quorumd_restore_test_passed_timestamp_seconds{job="quorumd",cluster="new",instance="c"}', values: '-180000x12 3600x48'}
+  alert_rule_test:
+  - {eval_time: 2h, alertname: RestoreTestOverdue}
+  - eval_time: 4h
+    alertname: RestoreTestOverdue
+    exp_alerts: [{exp_labels: {severity: ticket, job: quorumd, cluster: stale}, exp_annotations: {summary: "no test has shown for two days that the backups of etcd can be restored", runbook: "quorumd explain RestoreTestOverdue"}}]
+
 - name: one database fills, one has a bulk load, and one is near its quota for days
   interval: 15s
   input_series:

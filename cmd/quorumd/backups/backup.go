@@ -94,7 +94,7 @@ cluster whose group was scaled to zero or deleted. This snapshot contains all wr
 DATA shows what is known about the data:
 
   confirmed     a later comparison has shown that its member had the data of a majority
-  not-compared  no comparison has shown the data to be right or wrong
+  not-compared  no fault is known, and the members have not compared their data since
   marked        the data can be wrong, so the snapshot is restored only if you name it
 
 After a difference that no majority has decided, the store keeps a marked snapshot of each copy.
@@ -168,66 +168,6 @@ can be restored. With --log, it prints only these ranges, on standard output.`,
 			defer sayUnlistedCopies(cmd.Context(), a.UI, store, id, list)
 		}
 		return cmp.Or(errors.Join(cli.Table(a.UI.Out, header, rows), err), unread)
-	}
-	return cmd
-}
-
-func backupVerifyCommand(a *cli.App) *cobra.Command {
-	var from string
-	var all bool
-	cmd := &cobra.Command{
-		Use:   "verify [NAME]",
-		Short: "Download a snapshot and check that it is complete",
-		Long: `Download a snapshot, by default the newest one, and check its size, its SHA-256 and etcd's
-own checksum. The command also fails if the snapshot is marked, because its data can then be
-wrong.
-
-If the store has etcd's log, the command replays it from the previous snapshot to this one, and
-compares the data. Without NAME, it also replays the log after the snapshot, and checks by the
-names of the files that no part of the cluster's log is missing. With --all, it replays all of
-that log, which downloads each snapshot twice. Only the replays need temporary files, of three
-times the snapshot's size.`,
-		Example: `  quorumd backup verify
-  quorumd backup verify --all
-  quorumd backup verify snapshots/cdf818194e3a8c32/00000000000000081239-k3j5l2ab`,
-		Args: cobra.MaximumNArgs(1),
-	}
-	output := cli.OutputFlag(cmd, "text", "json")
-	urlFlag(cmd, &from)
-	a.BackupKeyFlag(cmd)
-	cmd.Flags().BoolVar(&all, "all", false, "replay all of the stored log of the snapshot's cluster, and compare each snapshot with it")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		store, err := a.BackupStore(cmd.Context(), from)
-		if err != nil {
-			return err
-		}
-		var seen witness
-		var unread error
-		if len(args) == 0 {
-			seen = witnessFor(cmd.Context(), a, from)
-			unread = seen.unreadEnd(cmd.Context(), store, 0)
-		}
-		s, err := chosenSnapshot(cmd.Context(), store, args)
-		if errors.Is(err, errNoSnapshot) {
-			return seen.noSnapshot(cmd.Context())
-		}
-		if err != nil {
-			return err
-		}
-		if err := store.Download(cmd.Context(), s, &counter{total: s.Size, report: a.UI.Transfer("read")}); err != nil {
-			return err
-		}
-		if s.Marked() {
-			WarnIfMarked(a.UI, s)
-			return errors.Join(PrintSnapshot(a.UI, output.Value, s), errMarked)
-		}
-		a.UI.Say("The snapshot is complete.")
-		SayStanding(a.UI, s)
-		err = verifyLog(cmd.Context(), a, store, s, len(args) == 0, all)
-		if len(args) == 0 {
-			err = errors.Join(err, checkSettled(cmd.Context(), store, s.Cluster))
-		}
-		return cmp.Or(errors.Join(PrintSnapshot(a.UI, output.Value, s), err), unread)
 	}
 	return cmd
 }

@@ -156,33 +156,3 @@ func saySpans(ctx context.Context, u *cli.UI, store *backup.Store, cluster model
 		u.Say("The log of cluster %s can restore %s.", s.Cluster, s)
 	}
 }
-
-// verifyLog replays the log around a snapshot, if the store has one, or all of it. For the newest snapshot, it also
-// checks the names of all segments.
-func verifyLog(ctx context.Context, a *cli.App, store *backup.Store, s backup.Snapshot, newest, all bool) (err error) {
-	p := source.Replayer(a.RunningConfig(), store, a.Step)
-	if newest || all {
-		var ranges int
-		if ranges, err = p.VerifyNames(ctx, s.Cluster); err == nil && ranges > 0 {
-			a.UI.Say("No segment of the log is missing.")
-		}
-	}
-	if all {
-		return errors.Join(err, p.VerifyAll(ctx, s.Cluster, func(v replay.Verified) { sayVerified(a.UI, v, false) }))
-	}
-	v, failure := p.Verify(ctx, s, newest)
-	sayVerified(a.UI, v, err == nil)
-	return errors.Join(err, failure)
-}
-
-// sayVerified says which part of the log is right. whole reports whether no segment before that part is missing.
-func sayVerified(u *cli.UI, v replay.Verified, whole bool) {
-	if v.To != "" {
-		u.Say("A replay of the log from %s has the same keys, leases and users as %s.", v.From, v.To)
-	}
-	if v.End.Index != 0 && whole {
-		u.Say("The log is whole up to %s.", v.End)
-	} else if v.End.Index != 0 {
-		u.Say("A replay from the last snapshot reaches %s.", v.End)
-	}
-}

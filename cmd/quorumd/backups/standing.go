@@ -42,7 +42,7 @@ func SayStanding(u *cli.UI, s backup.Snapshot) {
 	case backup.Confirmed:
 		u.Say("The backup is confirmed: a later comparison has shown that its member had the data of a majority.")
 	case backup.NotCompared:
-		u.Say("The backup is not compared: no comparison has shown its data to be right or wrong.")
+		u.Say("No fault is known in the backup. The members have not compared their data since it was made.")
 	case backup.Marked:
 		WarnIfMarked(u, s)
 	}

@@ -39,4 +39,15 @@ func printNewestBackup(u *cli.UI, s peer.Status) {
 	if len(parts) > 0 {
 		fmt.Fprintln(u.Out, "newest backup: "+strings.Join(parts, "; "))
 	}
+	if b != nil && b.RestoreTest != nil {
+		printRestoreTest(u, *b.RestoreTest)
+	}
+}
+
+func printRestoreTest(u *cli.UI, t model.RestoreTest) {
+	text := fmt.Sprintf("%s %s ago on %s, in %s", t.Verdict, cli.AgeOf(t.Time), t.Node, t.Took().Round(time.Second/10))
+	if tested := t.Range(); tested != "" {
+		text += "; " + tested
+	}
+	fmt.Fprintln(u.Out, "restore test: "+cli.Clean(text+"; "+t.Finding()))
 }

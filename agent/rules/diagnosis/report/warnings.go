@@ -78,6 +78,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	backupWarning(p, w)
 	logWarning(p, w)
 	lostFilesWarning(p, w)
+	restoreTestWarning(p, w)
 	backupKeyWarnings(p, w)
 	backupRoomWarning(p, w)
 	v2Warning(p, w)

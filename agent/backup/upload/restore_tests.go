@@ -1,0 +1,37 @@
+package upload
+
+import (
+	"context"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Renew uploads a snapshot although none is due. It first makes a new revision, because of two snapshots with
+// the same one, a restore prefers the confirmed one, which can be the damaged one.
+func (b *Backups) Renew(ctx context.Context) error {
+	b.Client.Touch(ctx)
+	v := b.Agent.View()
+	db, err := b.Client.Database(ctx, v.MemberURL())
+	if err != nil {
+		return err
+	}
+	if err := b.Client.CatchUp(ctx, v.MemberURL()); err != nil {
+		b.Log.Debug("the member can lack the new revision", "error", err)
+	}
+	s, err := b.uploadInTurn(ctx, db.Size)
+	if err == nil {
+		b.Report(ctx, s)
+	}
+	return err
+}
+
+// HashInTurn returns the members' hash at a revision, while no agent with another store asks for one. Two such
+// requests at once could stall a majority. hashing gets the beginning and the end.
+func (b *Backups) HashInTurn(ctx context.Context, cluster model.ClusterID, revision int64, hashing func(bool)) (model.AgreedHash, error) {
+	v := b.Agent.View()
+	db, _ := b.Client.Database(ctx, v.MemberURL()) // without the size, the wait is only shorter
+	defer b.awaitTurn(ctx, db.Size)()
+	hashing(true)
+	defer hashing(false)
+	return b.Client.AgreedHash(ctx, cluster, revision)
+}
