@@ -102,7 +102,7 @@ ELSEWHERE := Suite.+|Moto.*|Evaluator.+|CloudInitSchema|TemplateByLint
 test_packages = $(TEST) -vet=off $(lanes) -timeout $(TIMEOUT) $(or $(only),-skip '^Test($(ELSEWHERE))$$') $(or $(PACKAGES),./...)
 
 # These tests allocate much and keep little, so they collect garbage less often. The limit is for the compiler.
-ALLOCATING := test test-all race etcd-versions lock-histories e2e faults restores histories
+ALLOCATING := test test-all race etcd-versions damaged-stores lock-histories e2e faults restores histories
 $(ALLOCATING): export GOGC = 400
 $(ALLOCATING): export GOMEMLIMIT = 1500MiB
 

@@ -281,7 +281,7 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 		g.Go(func() error { n.noteOtherBackups(ctx); return nil })
 		g.Go(func() error { n.noteLaterLog(ctx); return nil })
 	}
-	g.Go(func() error { n.testRestores(ctx, self); return nil })
+	g.Go(func() error { n.testRestores(ctx, self, p); return nil })
 	g.Go(func() error { n.linkRestored(ctx, rec.Cluster); return nil })
 	go n.recordSuccession(ctx) // reads etcd's disk, which must not delay the end of the agent if it hangs
 	if all.Control != nil {

@@ -27,7 +27,11 @@ const (
 // so the voters do that one after the other. The result has an error for each voter that has no hash.
 func (c *Client) Compare(ctx context.Context, list model.MemberList, task model.CompareData) model.Comparison {
 	if task.AfterWrite {
-		c.Touch(ctx)
+		// After an error, the revision shows whether there was a write.
+		_ = c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
+			_, err := e.cl.Put(ctx, c.prefix()+"verify", string(c.cfg.Self.Instance))
+			return err
+		})
 	}
 	var result model.Comparison
 	for range compareAttempts {
@@ -44,14 +48,6 @@ func (c *Client) Compare(ctx context.Context, list model.MemberList, task model.
 	}
 	result.Cluster = list.Cluster
 	return result
-}
-
-// Touch changes a key of the agents, so that the revision is a new one. Only the revision shows whether that has worked.
-func (c *Client) Touch(ctx context.Context) {
-	_ = c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
-		_, err := e.cl.Put(ctx, c.prefix()+"verify", string(c.cfg.Self.Instance))
-		return err
-	})
 }
 
 // AgreedHash returns the hash on which the voters of a cluster agree at a revision.

@@ -39,7 +39,7 @@ func measureBackup(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	var agent, etcd []float64
-	writes, err := b.writesAround(ctx, f, "backup", func(ctx context.Context) error {
+	writes, err := b.writesAround(ctx, f, "backup", nil, func(ctx context.Context) error {
 		h := f.Host(followers[0])
 		agentEnd, etcdEnd := cpuShare(h, processhosts.AgentUnit), cpuShare(h, processhosts.EtcdUnit)
 		_, _, err := b.backupNow(ctx, h)
@@ -62,7 +62,8 @@ func measureBackup(ctx context.Context, b *bench) (err error) {
 type writeSamples struct{ usual, during, more []float64 }
 
 // writesAround runs the work several times, and writes to etcd before, during and after each run.
-func (b *bench) writesAround(ctx context.Context, f *processhosts.Fleet, what string, work func(context.Context) error) (s writeSamples, err error) {
+// It calls begin before each run, unless that is nil, and measures nothing meanwhile.
+func (b *bench) writesAround(ctx context.Context, f *processhosts.Fleet, what string, begin, work func(context.Context) error) (s writeSamples, err error) {
 	client, err := processhosts.Client(f.Endpoints()...)
 	if err != nil {
 		return s, err
@@ -78,6 +79,11 @@ func (b *bench) writesAround(ctx context.Context, f *processhosts.Fleet, what st
 		return s, err
 	}
 	for run := range backupRuns {
+		if begin != nil {
+			if err := begin(ctx); err != nil {
+				return s, err
+			}
+		}
 		working, stop := context.WithCancel(ctx)
 		ended := make(chan error, 1)
 		go func() {

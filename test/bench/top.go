@@ -46,7 +46,7 @@ func measureTop(ctx context.Context, b *bench) (err error) {
 	}
 	defer client.Close()
 	var took, memory, ended []float64
-	writes, err := b.writesAround(ctx, f, "top", func(ctx context.Context) error {
+	writes, err := b.writesAround(ctx, f, "top", nil, func(ctx context.Context) error {
 		lost, err := leasesLostDuring(ctx, client, func() error {
 			r, err := b.top(ctx, f.Host(leader).AgentEnv())
 			took, memory = append(took, r.seconds), append(memory, r.mib)

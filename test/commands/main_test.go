@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+	"go.etcd.io/bbolt"
 
 	"github.com/quorumd/quorumd/agent/api/control"
 	"github.com/quorumd/quorumd/agent/api/peer"
@@ -222,7 +223,7 @@ func snapshots(ts *testscript.TestScript, neg bool, args []string) {
 	store, err := backup.Open(context.Background(), "file://"+dir, backup.Options{})
 	ts.Check(err)
 	for i := range 3 {
-		data := bytes.Repeat([]byte{byte(i)}, 1000)
+		data := emptyDatabase(ts)
 		sum := sha256.Sum256(data)
 		s, err := store.Upload(context.Background(), bytes.NewReader(append(data, sum[:]...)), backup.Snapshot{Cluster: 0xabc, Member: 1, Revision: int64(i + 5),
 			Time: time.Date(2026, 1, 2, 3, i, 0, 0, time.UTC), Etcd: "3.6.16", Voters: []model.Voter{{Member: 1, Instance: "i-a"}}, Final: i == 2})
@@ -230,6 +231,18 @@ func snapshots(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Check(store.Publish(context.Background(), s))
 		ts.Setenv("FINAL", s.Name) // the last one
 	}
+}
+
+// emptyDatabase returns a database of etcd without keys.
+func emptyDatabase(ts *testscript.TestScript) []byte {
+	path := ts.MkAbs("empty-database")
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{PageSize: 4096, NoSync: true})
+	ts.Check(err)
+	var data bytes.Buffer
+	ts.Check(db.Update(func(tx *bbolt.Tx) error { _, err := tx.CreateBucket([]byte("key")); return err }))
+	ts.Check(db.View(func(tx *bbolt.Tx) error { _, err := tx.WriteTo(&data); return err }))
+	ts.Check(errors.Join(db.Close(), os.Remove(path)))
+	return data.Bytes()
 }
 
 func compared(ts *testscript.TestScript, neg bool, args []string) {

@@ -69,6 +69,12 @@ etcd-versions:
 		$(TEST) -vet=off -count=1 $(lanes) ./agent/tls/gateway ./test/fleets/gateway -etcd $$v || exit 1; \
 	done
 
+# Damages a backup store in each way and in each mode. make test-all runs only four seeds.
+.PHONY: damaged-stores
+DAMAGE_SEEDS ?= 24
+damaged-stores: etcd
+	$(TEST) ./agent/backup/upload $(or $(only),-run TestDamagedStore) -vet=off -count=1 -timeout 60m -damage-seeds $(DAMAGE_SEEDS)
+
 # Checks that the lock is linearizable. In each history, 20 clients use the lock in parallel, while
 # the test kills and pauses members and drops responses. make test-all checks only 20 histories.
 lock-histories: etcd

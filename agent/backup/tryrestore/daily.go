@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/host/linux"
 	"github.com/quorumd/quorumd/agent/host/sleep"
 	"github.com/quorumd/quorumd/agent/model"
@@ -32,14 +33,15 @@ type Agent interface {
 	Decided() (*model.View, *model.Decision)
 	// Tested gets the last result of this node's store, whichever agent has made it.
 	Tested(*model.RestoreTest)
-	// Renew uploads a snapshot that a restore prefers to each earlier one.
+	// Renew uploads a snapshot.
 	Renew(context.Context) error
 }
 
 // Daily runs the test while this agent makes the backups. So each store gets one test.
 type Daily struct {
-	// Test returns the test with the present directories of etcd.
-	Test  func(context.Context) Test
+	// Test opens the store again for each test, because a restore has neither the agent's keys nor what it has read before.
+	Test  func(context.Context) (Test, error)
+	Store *backup.Store
 	Agent Agent
 	// Self has the names of this node and its cluster.
 	Self model.Self
@@ -80,7 +82,7 @@ func (d *Daily) Run(ctx context.Context) {
 func (d *Daily) stored(ctx context.Context) *model.RestoreTest {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	t, err := d.Test(ctx).Replayer.Store.LastTest(ctx, d.Self.ClusterName)
+	t, err := d.Store.LastTest(ctx, d.Self.ClusterName)
 	if err != nil {
 		d.Log.Debug("cannot read the last test of a restore", "error", err)
 	}
@@ -110,10 +112,11 @@ func (d *Daily) Once(ctx context.Context, cluster model.ClusterID, last *model.R
 	d.Agent.Tested(result)
 	saving, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	if err := d.Test(ctx).Replayer.Store.SaveTest(saving, d.Self.ClusterName, *result); err != nil {
+	if err := d.Store.SaveTest(saving, d.Self.ClusterName, *result); err != nil {
 		d.Log.Warn("cannot store the result of the test of a restore", "error", err)
 	}
-	if result.Verdict == model.TestFailed {
+	// The uploader replaces a snapshot with this flaw, and begins a new range of the log.
+	if replaced := r.isDamaged() && d.Store.MarkFailed(saving, r.Snapshot) == nil; !replaced && r.Verdict == model.TestFailed {
 		d.renew(ctx)
 	}
 	return result
@@ -123,17 +126,25 @@ func (d *Daily) Once(ctx context.Context, cluster model.ClusterID, last *model.R
 func (d *Daily) twice(ctx context.Context, cluster model.ClusterID) Result {
 	ctx, cancel := context.WithTimeoutCause(ctx, longestTest, obstacle{errors.New("the test has not ended in time: check the store, or raise backup.rate")})
 	defer cancel()
-	r := d.Test(ctx).Cluster(ctx, cluster)
+	r := d.attempt(ctx, cluster)
 	if r.Err == nil && r.Uncompared == nil || !sleep.For(ctx, cmp.Or(d.Pause, lookEvery)) {
 		return r
 	}
 	if r.Err == nil { // without a log, the members have usually compacted the revision of the snapshot
 		d.renew(ctx)
 	}
-	if r = d.Test(ctx).Cluster(ctx, cluster); r.Err == nil && r.Uncompared != nil {
+	if r = d.attempt(ctx, cluster); r.Err == nil && r.Uncompared != nil {
 		return r.With(obstacle{fmt.Errorf("the data restores, but cannot be compared: %w", r.Uncompared)})
 	}
 	return r
+}
+
+func (d *Daily) attempt(ctx context.Context, cluster model.ClusterID) Result {
+	t, err := d.Test(ctx)
+	if err != nil {
+		return Begin(backup.Snapshot{Cluster: cluster}).With(obstacle{err})
+	}
+	return t.Cluster(ctx, cluster)
 }
 
 func (d *Daily) renew(ctx context.Context) {

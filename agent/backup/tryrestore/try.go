@@ -44,6 +44,17 @@ type obstacle struct{ error }
 
 func (o obstacle) Unwrap() error { return o.error }
 
+// wrongData is the error of data that was read, but is useless.
+type wrongData struct{ error }
+
+func (w wrongData) Unwrap() error { return w.error }
+
+// isDamaged reports whether the files are at fault, and not only a request for them.
+func (r Result) isDamaged() bool {
+	cannotOpen := errors.Is(r.Err, backup.ErrDamaged) || errors.Is(r.Err, rebuild.ErrDamaged)
+	return r.Verdict == model.TestFailed && (cannotOpen || errors.As(r.Err, new(replay.Short)) || errors.As(r.Err, new(wrongData)))
+}
+
 // With returns the result with a further error, which can be nil. It also moves the end of the test to now.
 func (r Result) With(err error) Result {
 	r.Seconds = time.Since(r.Time).Round(time.Millisecond).Seconds()
@@ -85,6 +96,9 @@ func (t Test) Cluster(ctx context.Context, cluster model.ClusterID) Result {
 func (t Test) Newest(ctx context.Context, s backup.Snapshot) Result {
 	r := Begin(s)
 	log, err := t.Replayer.Store.LogAfter(ctx, s)
+	if err == nil {
+		err = t.checkChoice(ctx, s.Cluster)
+	}
 	if err != nil {
 		return r.With(err)
 	}
@@ -105,11 +119,23 @@ func (t Test) Newest(ctx context.Context, s backup.Snapshot) Result {
 	case got.Compacted != want.Compacted:
 		r.Uncompared = errors.New("etcd has compacted its data at that moment")
 	case got.Sum != want.Sum:
-		err = fmt.Errorf("the restored data has the hash %d at revision %d, but the members have %d", got.Sum, want.Revision, want.Sum)
+		err = wrongData{fmt.Errorf("the restored data has the hash %d at revision %d, but the members have %d", got.Sum, want.Revision, want.Sum)}
 	default:
 		r.Hash, r.Members = want.Sum, want.Members
 	}
 	return r.With(err)
+}
+
+// checkChoice returns an error if a restore could not find the backups of a cluster without an operator's help.
+func (t Test) checkChoice(ctx context.Context, cluster model.ClusterID) error {
+	h, err := t.Replayer.Store.History(ctx)
+	if err != nil {
+		return err
+	}
+	if c := h.ChooseBackup(cluster); !c.EndKnown() {
+		return fmt.Errorf("a restore cannot choose the newest cluster, because %s", c.Broken)
+	}
+	return nil
 }
 
 // Snapshot tests one snapshot, without the log and the members.
@@ -136,8 +162,10 @@ func (t Test) restore(ctx context.Context, s backup.Snapshot, log backup.LogRang
 			return err
 		}
 		defer f.Close() // ignore the error, because the content is no longer needed
-		got, err = rebuild.HashInChild(ctx, replay.Path(f), like)
-		return err
+		if got, err = rebuild.HashInChild(ctx, replay.Path(f), like); err != nil {
+			return wrongData{err}
+		}
+		return nil
 	})
 	return got, err
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/backup/replay"
+	"github.com/quorumd/quorumd/agent/backup/tryrestore"
 	"github.com/quorumd/quorumd/agent/etcd/logentry"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/model"
@@ -96,8 +97,11 @@ func TestLogIsExact(t *testing.T) {
 	if err := unread.Err(); err != nil || len(found) != 1 || found[0].Deletion != (rebuild.Deletion{Time: found[0].Time, Revision: revision + 1, Keys: deleted.Deleted, User: "app", Key: "/app/"}) {
 		t.Errorf("got the deletions %+v, error %v; want %d keys below /app/ by app at revision %d", found, err, deleted.Deleted, revision+1)
 	}
-	if v, err := l.replays.Verify(l.ctx, got(l.store.Newest(l.ctx, l.id)), true); err != nil || v.To == "" || v.End.Revision != revision+1 {
-		t.Errorf("verify: got %+v, error %v; want two equal snapshots, and the end at revision %d", v, err, revision+1)
+	if v, err := l.replays.Verify(l.ctx, got(l.store.Newest(l.ctx, l.id))); err != nil || v.To == "" {
+		t.Errorf("verify: got %+v, error %v; want two equal snapshots", v, err)
+	}
+	if r := (tryrestore.Test{Replayer: l.replays}).Cluster(l.ctx, l.id); r.Err != nil || r.ToRevision != revision+1 {
+		t.Errorf("the test of a restore: got %+v, want the end at revision %d", r, revision+1)
 	}
 	if spans := got(replay.Spans(l.ctx, l.store, 0)); len(spans) != 1 || spans[0].ToRevision != revision+1 {
 		t.Errorf("got the spans %v, want one up to revision %d", spans, revision+1)
@@ -186,11 +190,11 @@ func TestLogWrongReplay(t *testing.T) {
 	next := u.snapshot()
 	l.puts(c, "/c", 1)
 	u.sync().stop()
-	if _, err := l.replays.Verify(l.ctx, next, true); err != nil {
+	if _, err := l.replays.Verify(l.ctx, next); err != nil {
 		t.Errorf("verify the intact log: %v", err)
 	}
 	l.rewrite(func(e *logentry.Entry) { e.Data = []byte(strings.Replace(string(e.Data), "/odd", "/ODD", 1)) })
-	if _, err := l.replays.Verify(l.ctx, next, true); err == nil || !strings.Contains(err.Error(), "has other keys than") {
+	if _, err := l.replays.Verify(l.ctx, next); err == nil || !strings.Contains(err.Error(), "has other keys than") {
 		t.Errorf("verify a log with a wrong key: got the error %v, want one about the keys", err)
 	}
 }
@@ -397,7 +401,7 @@ func TestLogBadInput(t *testing.T) {
 			if l.wantSame("without a target", data, before); !strings.Contains(warning, "damaged") {
 				t.Errorf("got the warning %q, want one about the damage", warning)
 			}
-			if _, err := l.replays.Verify(l.ctx, got(l.store.Newest(l.ctx, l.id)), true); err == nil {
+			if (tryrestore.Test{Replayer: l.replays}).Cluster(l.ctx, l.id).Verdict != model.TestFailed {
 				t.Error("verify has succeeded")
 			}
 		})

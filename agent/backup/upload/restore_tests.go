@@ -6,18 +6,10 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// Renew uploads a snapshot although none is due. It first makes a new revision, because of two snapshots with
-// the same one, a restore prefers the confirmed one, which can be the damaged one.
+// Renew uploads a snapshot although none is due.
 func (b *Backups) Renew(ctx context.Context) error {
-	b.Client.Touch(ctx)
 	v := b.Agent.View()
-	db, err := b.Client.Database(ctx, v.MemberURL())
-	if err != nil {
-		return err
-	}
-	if err := b.Client.CatchUp(ctx, v.MemberURL()); err != nil {
-		b.Log.Debug("the member can lack the new revision", "error", err)
-	}
+	db, _ := b.Client.Database(ctx, v.MemberURL()) // the upload returns the error
 	s, err := b.uploadInTurn(ctx, db.Size)
 	if err == nil {
 		b.Report(ctx, s)

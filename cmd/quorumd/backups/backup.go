@@ -216,18 +216,6 @@ func PrintSnapshot(u *cli.UI, format string, s backup.Snapshot) error {
 	return err
 }
 
-// counter discards the data that is written to it, and reports the number of bytes.
-type counter struct {
-	done, total int64
-	report      func(done, total int64)
-}
-
-func (c *counter) Write(p []byte) (int, error) {
-	c.done += int64(len(p))
-	c.report(c.done, c.total)
-	return len(p), nil
-}
-
 func compressedSize(s backup.Snapshot) string {
 	if !s.Compressed() {
 		return "no"

@@ -16,7 +16,7 @@ func TestSayRestored(t *testing.T) {
 		want         string
 	}{
 		{backup.Snapshot{}, true, true, "has a CORRUPT alarm, so"},
-		{backup.Snapshot{Name: "a"}, true, true, "is not compared"},
+		{backup.Snapshot{Name: "a"}, true, true, "have not compared"},
 		{backup.Snapshot{Name: "a", Member: 1}, true, false, "has a CORRUPT alarm, but"},
 		{backup.Snapshot{Name: "a", Member: 1, Confirmed: true}, false, false, "is confirmed"},
 		{backup.Snapshot{Name: "a", Member: 1, Mark: backup.MarkWrong}, false, true, "a is marked"},

@@ -103,7 +103,7 @@ func checkPlan() plan {
 			{{name: "histories"}},   // two of its clusters count as one fleet
 			{{name: "arm64-check"}}, // emulated agents need several times the processor time
 			{{name: "e2e", vars: []string{frugalHosts}}, {name: "demo"}, {name: "try-check"}, {name: "emulator-check"}},
-			{{name: "race"}, {name: "etcd-versions"}, histories,
+			{{name: "race"}, {name: "etcd-versions"}, {name: "damaged-stores"}, histories,
 				{name: "test", target: "test-all", vars: []string{"PACKAGES=./agent/config ./agent/api", "RUN=^Test($(UNRACED))$$"}}},
 		},
 		background: []part{scenes, {name: "vet"}, {name: "staticcheck"}, {name: "cloud-config-check"}, {name: "macos-check"}, simulate(firstSeeds, 200, 40)},
