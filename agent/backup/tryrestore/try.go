@@ -57,7 +57,7 @@ func (r Result) isDamaged() bool {
 
 // With returns the result with a further error, which can be nil. It also moves the end of the test to now.
 func (r Result) With(err error) Result {
-	r.Seconds = time.Since(r.Time).Round(time.Millisecond).Seconds()
+	r.Seconds = float64(max(0, time.Since(r.Time).Milliseconds())) / 1000
 	if err == nil {
 		return r
 	}
@@ -163,7 +163,7 @@ func (t Test) restore(ctx context.Context, s backup.Snapshot, log backup.LogRang
 		}
 		defer f.Close() // ignore the error, because the content is no longer needed
 		if got, err = rebuild.HashInChild(ctx, replay.Path(f), like); err != nil {
-			return wrongData{err}
+			return wrongData{fmt.Errorf("%s: %w", s.Name, err)}
 		}
 		return nil
 	})

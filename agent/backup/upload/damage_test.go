@@ -82,8 +82,10 @@ func newDamageLab(t *testing.T, cluster *logLab, logs, encrypts bool) *damageLab
 	l.u = l.watchful()
 	l.u.retries = true
 	l.named.Store(new(model.NamedBackup))
-	view := l.u.fake().view
-	l.u.fake().view = func() model.View { v := view(); v.NamedBackup = *l.named.Load(); return v }
+	l.u.Client.SetEndpoints([]string{l.member(0).ClientURL})
+	view := l.u.Agent.View()
+	view.Group, view.Self.ClusterName = model.Observed(model.Group{Name: "group"}, time.Now()), "test"
+	l.u.fake().view = func() model.View { v := view; v.NamedBackup = *l.named.Load(); return v }
 	l.u.fake().made = func(b backuprules.LastBackup) { l.named.Store(new(b.Named())) }
 	if logs {
 		l.u.start().sync()
@@ -279,7 +281,7 @@ func damages() []damage {
 	}
 	for _, kind := range fileKinds {
 		for _, h := range harms {
-			all = append(all, damage{name: kind.name + " " + h.name, listed: h.listed && kind.listed, needsOperator: kind.needsOperator, apply: func(l *damageLab) {
+			all = append(all, damage{name: kind.name + " " + h.name, listed: h.listed && kind.listed, apply: func(l *damageLab) {
 				paths := kind.paths(l)
 				path := paths[l.rand.IntN(len(paths))]
 				l.Log(path)
@@ -297,16 +299,16 @@ func damages() []damage {
 func isNoData(path string) bool { return !strings.Contains(filepath.Base(path), ".db") }
 
 var fileKinds = []struct {
-	name                  string
-	listed, needsOperator bool
-	paths                 func(*damageLab) []string
+	name   string
+	listed bool
+	paths  func(*damageLab) []string
 }{
-	{"newest snapshot", true, false, func(l *damageLab) []string { return l.files(l.newest.Name + ".db") }},
-	{"its description", true, false, func(l *damageLab) []string { return l.files(l.newest.Name + ".json") }},
-	{"recent segment", true, false, func(l *damageLab) []string { return l.lastOfLog(3) }},
-	{"last segment", true, false, func(l *damageLab) []string { return l.lastOfLog(1) }},
-	{"any backup", false, false, func(l *damageLab) []string { return append(l.files("snapshots/"), l.files("log/")...) }},
-	{"record of the cluster", false, true, func(l *damageLab) []string { return l.files("clusters/") }},
+	{"newest snapshot", true, func(l *damageLab) []string { return l.files(l.newest.Name + ".db") }},
+	{"its description", true, func(l *damageLab) []string { return l.files(l.newest.Name + ".json") }},
+	{"recent segment", true, func(l *damageLab) []string { return l.lastOfLog(3) }},
+	{"last segment", true, func(l *damageLab) []string { return l.lastOfLog(1) }},
+	{"any backup", false, func(l *damageLab) []string { return append(l.files("snapshots/"), l.files("log/")...) }},
+	{"record of the cluster", false, func(l *damageLab) []string { return l.files("clusters/") }},
 }
 
 // lastOfLog returns the last n segments. Without a log, it returns the files of the newest snapshot.

@@ -6,11 +6,14 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// Renew uploads a snapshot although none is due.
+// Renew uploads a snapshot although none is due, and writes the record of the cluster again.
 func (b *Backups) Renew(ctx context.Context) error {
 	v := b.Agent.View()
-	db, _ := b.Client.Database(ctx, v.MemberURL()) // the upload returns the error
-	s, err := b.uploadInTurn(ctx, db.Size)
+	db, err := b.Client.Database(ctx, v.MemberURL())
+	if err != nil {
+		return err
+	}
+	s, err := b.renew(ctx, db.Cluster, db.Size)
 	if err == nil {
 		b.Report(ctx, s)
 	}

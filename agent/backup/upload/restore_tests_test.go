@@ -19,6 +19,7 @@ func TestLogHasHashOfMembers(t *testing.T) {
 	t.Parallel()
 	l := newLogLab(t, 1)
 	c, u := l.client(l.member(0), ""), l.uploader(l.member(0)).start().sync()
+	u.Client.SetEndpoints([]string{l.member(0).ClientURL})
 	test := tryrestore.Test{Replayer: l.replays, Hash: u.Client.AgreedHash}
 	compact := func(revision int64) { got(c.Compact(l.ctx, revision, clientv3.WithCompactPhysical())) }
 	want := func(when string, revision int64, members int) {
