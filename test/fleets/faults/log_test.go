@@ -183,6 +183,7 @@ func restoreLatest(w *world) error {
 
 // recoverWithLog needs the writes up to a damaged segment, and a report that says where the data ends.
 func recoverWithLog(w *world) error {
+	holderDies := w.holdLocks()
 	w.awaitStoredLog()
 	must(w.awaitWrites(w.writer.Acked() + 20))
 	saved, old := w.writtenKeys(), w.clusterID()
@@ -191,6 +192,7 @@ func recoverWithLog(w *world) error {
 	w.awaitStoredLog()
 	w.writer.Stop()
 	nodes := w.loseAll()
+	holderDies()
 	// A segment without a mark can follow the last mark. No recovery needs that one.
 	end := get(w.store().LogAfter(w.ctx, w.newestBackup(old))).Mark
 	for _, segment := range get(filepath.Glob(w.storePath(fmt.Sprintf("log/%s/*/*/*/%020d-*.zst", old, end.Index)))) {
@@ -207,7 +209,7 @@ func recoverWithLog(w *world) error {
 	w.revision()
 	must(errors.Join(w.hasKeys(saved), w.awaitLog(nodes[0], 0, "not all of the stored log can be used")))
 	w.startWriter()
-	must(w.awaitSuccessor(old))
+	must(errors.Join(w.awaitSuccessor(old), w.hasOnlyLongLock()))
 	if out, _ := w.command(nodes[0], "status"); !strings.Contains(out, "of its log, up to revision") || strings.Contains(out, end.String()) {
 		return fmt.Errorf("quorumd status must name a point of the log before %s:\n%s", end, out)
 	}
