@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
 )
@@ -26,6 +28,11 @@ func (s *Store) Copies(ctx context.Context, cluster model.ClusterID) (copies []S
 	if err != nil {
 		return nil, fmt.Errorf("list snapshots: %w", err)
 	}
+	return s.copiesAmong(ctx, found)
+}
+
+func (s *Store) copiesAmong(ctx context.Context, found []file) (copies []Snapshot, unread error) {
+	found = slices.DeleteFunc(slices.Clone(found), func(f file) bool { return !strings.HasPrefix(f.name, finalDir) })
 	for _, name := range completeSnapshots(found, true) {
 		switch one, err := s.description(ctx, name); {
 		case err != nil && !isUnusable(err):

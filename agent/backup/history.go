@@ -282,6 +282,7 @@ func (s *Store) readCluster(ctx context.Context, id model.ClusterID, files []fil
 		// Prefer the time in the description, because a copy of the store changes the times of files.
 		chosen = s.preferConfirmed(ctx, all.currentFiles(files), newest)
 		c.Backup, c.LastBackup = chosen.Stored(), newest.Time
+		c.Disputed = s.disputeAmong(ctx, all.currentFiles(files), newest) != nil
 	}
 	return c, chosen
 }

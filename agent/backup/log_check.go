@@ -32,6 +32,10 @@ func (s Snapshot) Point() model.LogPoint {
 // LogCheck compares the names in the store with what an agent has uploaded to a range. It remembers where to
 // look, so its requests do not depend on how much the store has, or has had.
 type LogCheck struct {
+	// Disputed reports whether a dispute lasts. A snapshot with that mark then counts as a base, because an operator can
+	// choose it, and a new one would get the mark, too. It can be nil.
+	Disputed func() bool
+
 	store *Store
 	r     LogRange
 	// after is the last file before those of the base that the last check has found, or empty. It is the name of a real
@@ -89,12 +93,19 @@ func (c *LogCheck) newestBase(ctx context.Context) (_ Snapshot, unread error) {
 		case confirmed[name]:
 			f.snapshot = f.snapshot.confirmed()
 		}
-		if c.described[name] = f; c.r.ForRules().IsBase(f.snapshot.ForRules()) {
+		b := f.snapshot.ForRules()
+		b.Marked = !c.Accepts(f.snapshot)
+		if c.described[name] = f; c.r.ForRules().IsBase(b) {
 			c.passOver(found, f.snapshot)
 			return f.snapshot, nil
 		}
 	}
 	return Snapshot{}, unread
+}
+
+// Accepts reports whether the mark of a snapshot, if it has one, lets it be a base now.
+func (c *LogCheck) Accepts(s Snapshot) bool {
+	return !s.Marked() || s.Mark == MarkDisputed && c.Disputed != nil && c.Disputed()
 }
 
 // passOver lets the next list begin after the files that come before a base. found is sorted.

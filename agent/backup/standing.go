@@ -74,11 +74,7 @@ func (s Snapshot) Suspected(found model.Findings, alarm bool) Snapshot {
 		s = s.markedAs(MarkAlarm)
 	}
 	for _, f := range found {
-		switch {
-		case f.State != model.DataDisputed || !s.canBeOf(f.Member):
-		case f.Copied: // the single copy can be the only right one, so the mark waits for the operator's choice
-			s.Final = false
-		default:
+		if f.State == model.DataDisputed && s.canBeOf(f.Member) {
 			s = s.markedAs(MarkDisputed)
 		}
 	}

@@ -59,7 +59,7 @@ type VolumeTag struct {
 	// Cluster is the cluster of which the instance Owner has had a member on this volume.
 	Cluster ClusterID
 	Owner   InstanceID
-	// Differs reports whether a majority has found the data wrong.
+	// Differs reports whether the data is wrong or disputed.
 	Differs bool
 	// Builds is the successor of Cluster that Owner is about to name in the group's tag, or 0. It has not started.
 	Builds ClusterID

@@ -12,7 +12,7 @@ const ReviewKey = "backup/review"
 type Evidence struct {
 	Cluster ClusterID
 	// Findings lacks the voter that is left alone after a dispute, because the cluster continues with
-	// its data. Only voters have [Finding.Copied].
+	// its data.
 	Findings Findings
 	// Compared is the newest comparison of any agent, or zero.
 	Compared ComparisonReport

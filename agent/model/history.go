@@ -36,6 +36,8 @@ type StoredCluster struct {
 	Successor Successor
 	// Break is the oldest break about which no operator has decided, or zero.
 	Break Break
+	// Disputed reports whether the store has the copies of a dispute, but does not show its end.
+	Disputed bool
 	// Damaged describes a file about this cluster that cannot be read, or is empty.
 	Damaged string
 }

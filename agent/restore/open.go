@@ -23,9 +23,5 @@ func openSource(ctx context.Context, cfg config.Config, o Options, how source.Op
 	if err != nil {
 		return nil, err
 	}
-	m := *o.Moment
-	if m.Cluster, err = source.ClusterOfLog(ctx, cfg, store, m.Cluster, o.Report); err != nil {
-		return nil, err
-	}
-	return source.OpenMoment(ctx, store, m, how, o.Report)
+	return source.OpenChosen(ctx, cfg, store, *o.Moment, how, o.Report)
 }

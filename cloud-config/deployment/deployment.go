@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/quorumd/quorumd/agent/host/paths"
 	"github.com/quorumd/quorumd/agent/model/shell"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 )
@@ -230,9 +231,7 @@ func (c Command) sayNextSteps(d cloudconfig.Deployment, b agentBinary, dir strin
 	c.Say("Clients connect to %s. The backups go to the bucket %s. Keep its KMS key, without which nobody can read them.", d.DNSName, d.Bucket())
 	c.sayMonitoring(dir)
 	c.Say("To deploy it, you need the AWS CLI. Run:")
-	if !filepath.IsAbs(dir) {
-		dir = "./" + dir // otherwise a name that begins with a hyphen would be a flag
-	}
+	dir = paths.Whole(dir)
 	steps := shell.Quote(dir + "/" + cloudconfig.DeployScript)
 	if d.Format == cloudconfig.Terraform {
 		steps = fmt.Sprintf("terraform -chdir=%[1]s init\nterraform -chdir=%[1]s apply", shell.Quote(dir))

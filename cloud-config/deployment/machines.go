@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/host/paths"
 	"github.com/quorumd/quorumd/agent/host/smallfile"
 	"github.com/quorumd/quorumd/agent/model/shell"
 	"github.com/quorumd/quorumd/agent/tls/issuer"
@@ -178,7 +179,7 @@ func (c Command) sayIgnitionSize(dir string) {
 }
 
 func scriptCommand(dir string) string {
-	return "ssh MACHINE sudo sh <" + shell.Quote(filepath.Join(dir, cloudconfig.ScriptFile))
+	return "ssh MACHINE sudo sh <" + shell.Quote(filepath.Join(paths.Whole(dir), cloudconfig.ScriptFile))
 }
 
 // SplitNodes returns the entries in the values of --nodes. A list from a file has line breaks, at which a flag

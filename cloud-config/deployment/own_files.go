@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/host/paths"
 	"github.com/quorumd/quorumd/agent/host/smallfile"
 	"github.com/quorumd/quorumd/agent/model/shell"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
@@ -88,7 +89,7 @@ func (c Command) warnIfUnused(own cloudconfig.Own, dir, name string) {
 		}
 	case ending == ".bu" || ending == ".butane" || name == "own.yaml" || name == "own.yml":
 		if translated := strings.TrimSuffix(file, ending) + ".ign"; !isUpToDate(translated, file) {
-			c.warn("the nodes do not get %s as it is now: translate it with: %s", file, shell.Command("butane --files-dir", dir, "--output", translated, file))
+			c.warn("the nodes do not get %s as it is now: translate it with: %s", file, shell.Command("butane --files-dir", paths.Whole(dir), "--output", paths.Whole(translated), paths.Whole(file)))
 		}
 	}
 }

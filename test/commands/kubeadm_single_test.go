@@ -128,12 +128,11 @@ func TestPrepareOffersOwnData(t *testing.T) {
 	n.put("not uploaded")
 	n.etcd.Stop()
 	dir := n.path("restore")
-	out, _ := n.quorumd("kubeadm", "prepare", "--latest", "--alone", "--dir", dir)
+	out, code := n.quorumd("kubeadm", "prepare", "--latest", "--alone", "--dir", dir)
 	_, advised, found := strings.Cut(out, " && quorumd ")
-	if warns := strings.Contains(out, "warning: this node's own data is newer"); !found || !warns || n.hasPrepared(dir, "not uploaded") {
-		t.Fatalf("want the data of the backups, and a warning with a command for that of the member:\n%s", out)
+	if warns := strings.Contains(out, "warning: this node's own data is newer"); !found || !warns || code != cli.ExitFailed {
+		t.Fatalf("want a refusal, and a command for the data of the member:\n%s", out)
 	}
-	n.must(os.RemoveAll(dir))
 	advised, _, _ = strings.Cut(advised, "\n")
 	if out, code := n.quorumd(strings.Fields(advised)...); code != cli.ExitOK || !n.hasPrepared(dir, "not uploaded") {
 		t.Errorf("quorumd %s exits with %d, or the data lacks the last write:\n%s", advised, code, out)

@@ -111,6 +111,9 @@ func (a *agent) uploadSnapshot(c *cluster) error {
 	}
 	a.reportUse("a backup")
 	a.recordOwnCluster(c)
+	if !a.ownData().Differs() {
+		delete(a.w.backups.disputes, c.id)
+	}
 	a.w.backups.add(c, c.committed(a.w.now), m.copy(), false, m.clock())
 	a.w.backups.last().purpose, a.w.backups.last().in = why, m.storeID()
 	return nil

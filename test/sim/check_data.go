@@ -109,6 +109,8 @@ func (e Accused) check(c *Checker, at time.Duration) {
 func (e DataUsed) check(c *Checker, at time.Duration) {
 	if e.Known.outvoted(e.Member) {
 		c.fail(at, WrongCopyUnused, "%s uses the data of member %s for %s, although it knows that a majority had other data", e.Instance, e.Member, e.For)
+	} else if e.For == forNewCluster && e.Known.has(e.Member) {
+		c.fail(at, DisputeNeedsChoice, "%s builds a new cluster from the data of member %s, although it knows that this is disputed", e.Instance, e.Member)
 	}
 }
 

@@ -223,6 +223,7 @@ func (c *cluster) mayStillStart(e *member) bool {
 //   - A survivor's IAM role does not allow it to tag its instance.
 //   - The group's tag lists an instance that EC2 no longer knows, and the survivor's agent has not
 //     seen its termination. The instance possibly runs in another region.
+//   - The data of a survivor is disputed.
 //   - A machine has data that cannot be used now. Either the data is from a snapshot and can lack
 //     acknowledged entries, or the machine's agent does not run.
 func (w *world) recoverable() *machine {
@@ -239,7 +240,7 @@ func (w *world) recoverable() *machine {
 		switch e := m.survivor(c); {
 		// This machine has neither data nor a member, so another machine must recover the cluster.
 		case e == nil && m.disk.data.empty() && m.disk.record.Member == 0:
-		case e == nil || m.mayNotTag() || m.listsUnknown():
+		case e == nil || m.mayNotTag() || m.listsUnknown() || m.awaitsChoice(e.id):
 			return nil
 		case m.underAlarm() && !c.couldRefuteAlarm(e.id):
 		case !e.learner && !m.knownWrong():

@@ -53,6 +53,9 @@ func (a *agent) submit(r model.Request, timeout time.Duration, callback func(ans
 	if r.Kind == model.RequestReboot {
 		a.m.disk.rebootRequests++
 	}
+	if r.Kind == model.RestoreSnapshot {
+		a.w.backups.askedAt = a.w.now
+	}
 	// A permission can count although its answer is lost.
 	undoAgreement, undoAllowed := a.w.noteAgreement(r), func() {}
 	if r.Kind == model.AllowRecovery {

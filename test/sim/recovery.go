@@ -94,7 +94,7 @@ func (m *machine) buildSuccessor(act model.BuildSuccessor) error {
 	case !act.Confirmed && m.underAlarm():
 		return model.DataAlarm{}
 	}
-	m.agent.reportUse("a new cluster")
+	m.agent.reportUse(forNewCluster)
 	if m.disk.data.cluster == m.disk.record.Cluster { // otherwise the action is repeated
 		m.checkLogUsed(m.cluster(), m.disk.data.index)
 	}

@@ -41,7 +41,8 @@ func (a *agent) uploadCopy(task model.SaveCopy) error {
 	if err := m.storeSnapshot(model.ExtraFile); err != nil {
 		return err
 	}
-	store.copies[task] = m.copy()
+	store.copies[task], store.disputes[m.disk.data.cluster] = m.copy(), a.w.now
+	a.w.touch(model.SourceStore)
 	a.logf("stores the disputed copy of member %s", task.Member)
 	return nil
 }

@@ -120,7 +120,8 @@ func (w *world) restoresAlone() bool {
 	}
 	next := w.backups.clusters[w.backups.clusters[id].Successor.Cluster]
 	complete := newest.Final && next.Started.IsZero()
-	allowed := w.cfg.Restore == model.RestoreNewest || w.cfg.Restore == model.RestoreFinal && complete
+	_, disputed := w.backups.disputes[id]
+	allowed := w.cfg.Restore == model.RestoreNewest && (!disputed || complete) || w.cfg.Restore == model.RestoreFinal && complete
 	return newest.of != nil && allowed
 }
 
@@ -225,6 +226,7 @@ func (m *machine) restoreSnapshot(act model.BuildSuccessor) error {
 	// If the cluster had a predecessor, reportSuccessor would report a recovery from the data of a
 	// member.
 	next.predecessor = nil
+	m.checkChosen(b)
 	is := Restored{Instance: m.id, Old: b.of.id, New: next.id}
 	if b.Final {
 		is.Lacks = b.of.index - min(b.of.index, b.Index)

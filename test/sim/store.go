@@ -23,6 +23,10 @@ type backupStore struct {
 	clusters model.History
 	// copies has the data of the disputed copies. They are marked, so no rule finds them among the backups.
 	copies map[model.SaveCopy]Copy
+	// disputes has, for each cluster, when its last copy was stored. A later backup of undisputed data deletes the entry.
+	disputes map[model.ClusterID]time.Duration
+	// askedAt is when an operator last asked for a restore.
+	askedAt time.Duration
 	// chosen has the names of the backups that an operator has chosen.
 	chosen map[string]bool
 	// faults has the machines whose regular backups do not work.
@@ -65,7 +69,7 @@ func (b storedBackup) forRules() backuprules.Backup {
 // restore without an operator.
 func (w *world) planBackups() {
 	w.backups = backupStore{w: w, rng: rand.New(rand.NewPCG(w.opt.Seed, 0x736e6170)), clusters: model.History{}, chosen: map[string]bool{},
-		faults: map[model.InstanceID]uploadFault{}, copies: map[model.SaveCopy]Copy{}}
+		faults: map[model.InstanceID]uploadFault{}, copies: map[model.SaveCopy]Copy{}, disputes: map[model.ClusterID]time.Duration{}}
 	if w.opt.Restore {
 		w.cfg.Restore = []model.RestoreMode{model.RestoreFinal, model.RestoreNewest, model.RestoreAsk}[w.opt.Seed/2%3]
 	}
@@ -214,7 +218,8 @@ func (a *agent) observeStore(began time.Time) func() bool {
 		c := h[b.of.id]
 		if c.Backup.Name == "" {
 			c.Backup = a.w.log.withLog(s.newest(b.of.id)).StoredSnapshot
-			c.LastBackup = c.Backup.Taken
+			_, disputed := s.disputes[b.of.id]
+			c.LastBackup, c.Disputed = c.Backup.Taken, disputed && !c.Backup.Final
 		}
 		c.Revision = max(c.Revision, b.revision, c.Backup.Log.Revision)
 		h[b.of.id] = c

@@ -9,7 +9,7 @@ import (
 
 // dataVariants are the broken policies for members whose data differs.
 func dataVariants() []Variant {
-	return []Variant{
+	return append(disputeVariants(), []Variant{
 		{Name: "learner added next to a disputed leader", Invariant: WrongCopyUnused, Decide: joinDespiteDifference},
 		{Name: "wrong member makes backups", Invariant: WrongCopyUnused, Decide: backUpWrongData},
 		{Name: "newest log wins although it is wrong", Invariant: WrongCopyUnused, Recover: true, Decide: offerWrongLog},
@@ -27,7 +27,7 @@ func dataVariants() []Variant {
 		{Name: "repairs without a limit", Invariant: RepairsLimited, View: forgetRepair},
 		{Name: "never repairs", Invariant: WrongVoterRepaired, Config: func(cfg *model.Config) { cfg.Verify.Repair = false }},
 		{Name: "alarm never ended", Invariant: CorruptAlarmEnded, Decide: keepAlarm},
-	}
+	}...)
 }
 
 func ownRemoval(v model.View) model.RemoveMember {

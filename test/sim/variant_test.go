@@ -148,6 +148,8 @@ var caughtIn = map[string]*scene{
 	"serving voter of an unhealthy instance removed":         &workingMachineIsUnhealthy,
 	"failing voter of a healthy instance removed":            &groupGrowsNextToHungVoter,
 	"learner added next to a disputed leader":                &twoCopiesAreWrong,
+	"disputed survivor continues":                            &disputedSurvivor,
+	"disputed copies in the store ignored":                   &allLostInDispute,
 	"wrong member makes backups":                             &followerIsWrong,
 	"newest log wins although it is wrong":                   &wrongSurvivorHasNewestLog,
 	"member that the alarm names removed":                    &alarmNamesIntactFollower,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/rules/backuprules"
 )
@@ -36,6 +37,19 @@ func storedRevision(c model.StoredCluster, breaks []model.Break) int64 {
 		return 0
 	}
 	return c.Revision
+}
+
+// KnownRevision returns the highest revision of a cluster's last history that any name in the store shows. What cannot
+// be read shows nothing, so that it prevents no restore.
+func KnownRevision(ctx context.Context, store *backup.Store, id model.ClusterID) (known int64) {
+	h, _ := store.History(ctx)
+	if breaks, err := store.Breaks(ctx, id); err == nil {
+		known = storedRevision(h[id], breaks)
+	}
+	if r, _ := lastMarked(ctx, store, id); !r.Ended() {
+		known = max(known, r.Mark.Revision)
+	}
+	return known
 }
 
 // endingOf returns the end of a cluster that has a final backup, or a successor. known is a revision that it has reached.

@@ -31,6 +31,9 @@ type Replayer struct {
 	// Report is called at the beginning of each long step.
 	Report func(step string)
 
+	// Base is the only snapshot with which a replay begins, if an operator has chosen one. It can be marked.
+	Base backup.Snapshot
+
 	// passed is called for each entry before a replay gets it. It can be nil.
 	passed func(logentry.Entry)
 	// newestBase is the highest revision with which a replay may begin, or 0 for any.
@@ -109,6 +112,12 @@ func (p Replayer) lacks(ctx context.Context, b backup.Snapshot, r backup.LogRang
 // mark, because they can be of a cluster that was created again with the same id.
 func (p Replayer) bases(ctx context.Context, r backup.LogRange, upTo int64) iter.Seq2[backup.Snapshot, error] {
 	return func(yield func(backup.Snapshot, error) bool) {
+		if p.Base.Name != "" {
+			if p.Base.Term == 0 { // a stopped member can have entries that were never committed
+				yield(p.Base, nil)
+			}
+			return
+		}
 		for b, err := range p.Store.Bases(ctx, r, upTo, true) {
 			if !b.Time.After(r.Mark.Time) && !yield(b, err) {
 				return
@@ -157,10 +166,6 @@ func (p Replayer) from(ctx context.Context, r backup.LogRange, b backup.Snapshot
 	late := &lateReads{last: b.Time}
 	p.passed = late.add
 	done, err := p.forward(ctx, r, b, f, out)
-	// The entries that cannot be used can change leases or users before the next revision.
-	if endsInRevision := f.Revision != 0 && done.Stopped != "" && !done.Complete; err == nil && endsInRevision {
-		err = Short{done.Confirmed, done.Stopped}
-	}
 	if err == nil && done.Saved.Index != 0 && done.Later != 0 {
 		// An entry shows only afterwards whether it makes a revision. So the last state of a revision can
 		// need a second replay.

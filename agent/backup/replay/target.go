@@ -57,20 +57,35 @@ func Spans(ctx context.Context, store *backup.Store, cluster model.ClusterID) (s
 			if err != nil {
 				return nil, err
 			}
-			if b.Name != "" && r.Mark.Index > b.Index && !b.Time.After(r.Mark.Time) {
-				from := model.FirstOf(b.Time.UTC().Add(readDelay+time.Second).Truncate(time.Second), r.Mark.Time)
-				spans = append(spans, Span{id, from, r.Mark.Time, b.Revision, r.Mark.Revision, r, b})
-			}
+			spans = appendSpan(spans, r, b)
 		}
 	}
 	slices.SortStableFunc(spans, func(a, b Span) int { return a.From.Compare(b.From) })
 	return spans, nil
 }
 
+// appendSpan adds the part of a range after a snapshot, if there is one.
+func appendSpan(spans []Span, r backup.LogRange, b backup.Snapshot) []Span {
+	if b.Name == "" || r.Mark.Index <= b.Index || b.Time.After(r.Mark.Time) {
+		return spans
+	}
+	from := model.FirstOf(b.Time.UTC().Add(readDelay+time.Second).Truncate(time.Second), r.Mark.Time)
+	return append(spans, Span{r.Cluster, from, r.Mark.Time, b.Revision, r.Mark.Revision, r, b})
+}
+
+// spans is like [Spans], but has only the log after p.Base if that is set.
+func (p Replayer) spans(ctx context.Context, cluster model.ClusterID) ([]Span, error) {
+	if p.Base.Name == "" {
+		return Spans(ctx, p.Store, cluster)
+	}
+	r, err := p.Store.LogAfter(ctx, p.Base)
+	return appendSpan(nil, r, p.Base), err
+}
+
 // Target is a moment in the history of a cluster. It has either a revision or a time.
 type Target struct {
-	// Revision selects the last state with this revision. So it includes the leases and users that were
-	// changed before the next one.
+	// Revision selects the last state with this revision that the log confirms. So it includes the leases and
+	// users that were changed before the next one.
 	Revision int64
 	// Time selects the writes that an agent had read by then. It never includes a later write.
 	Time time.Time
@@ -97,7 +112,7 @@ func (s Span) has(t Target) bool {
 
 // To returns exactly the data of a cluster at a target, or an error that names what can be restored.
 func (p Replayer) To(ctx context.Context, cluster model.ClusterID, t Target) (Result, error) {
-	spans, err := Spans(ctx, p.Store, cluster)
+	spans, err := p.spans(ctx, cluster)
 	if err != nil {
 		return Result{}, err
 	}
@@ -110,9 +125,8 @@ func (p Replayer) To(ctx context.Context, cluster model.ClusterID, t Target) (Re
 		if short.Confirmed.Index == 0 {
 			return result, NotStored{fmt.Errorf("cannot restore %s: %w; choose a later target, or a snapshot by its name; the log has %s", t, err, s)}
 		}
-		// The last state of the confirmed revision is in the part that cannot be used.
-		s.From, s.To, s.ToRevision = model.FirstOf(s.From, short.Confirmed.Time), short.Confirmed.Time.UTC(), short.Confirmed.Revision-1
-		if s.ToRevision < s.FromRevision {
+		s.From, s.To, s.ToRevision = model.FirstOf(s.From, short.Confirmed.Time), short.Confirmed.Time.UTC(), short.Confirmed.Revision
+		if s.ToRevision <= s.FromRevision {
 			return result, fmt.Errorf("cannot restore %s: %s; only the snapshot %s is before that point; a target after the next snapshot can work", t, short.Why, s.base.Name)
 		}
 		return result, fmt.Errorf("cannot restore %s: %s; before that point, the log has %s; a target after the next snapshot can work, too", t, short.Why, s)
@@ -138,7 +152,7 @@ func (p Replayer) spanWith(ctx context.Context, cluster model.ClusterID, t Targe
 func (p Replayer) refuseUnsettled(ctx context.Context, cluster model.ClusterID) error {
 	all, err := p.Store.Breaks(ctx, cluster)
 	b := model.OldestUnsettled(all)
-	if err != nil || b.Backup == "" {
+	if err != nil || b.Backup == "" || p.Base.Name != "" {
 		return err
 	}
 	remedy := "restore the backup " + b.Backup + " by its name"

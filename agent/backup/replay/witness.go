@@ -17,6 +17,9 @@ type Witness struct {
 	Cluster model.ClusterID
 	// Now has etcd's revision at the beginning of the command. It is zero if etcd has not responded.
 	Now model.LogPoint
+	// OnDisk is the revision in this node's data directory, which belongs to OnDiskCluster. Only [Witness.After] needs them.
+	OnDisk        int64
+	OnDiskCluster model.ClusterID
 	// Every is the interval between two uploads of the log, or 0 if the agents upload none.
 	Every time.Duration
 	// OwnStore reports whether the store is on this node's disk, and the cluster has other nodes.
@@ -79,6 +82,26 @@ func (w Witness) End(ctx context.Context, store *backup.Store, cluster model.Clu
 			return nil, context.Cause(ctx)
 		}
 	}
+}
+
+// After returns the writes that the witness knows of, and that data of a cluster lacks. The data ends at a point.
+func (w Witness) After(cluster model.ClusterID, end model.LogPoint) Unread {
+	gap := Gap{Cluster: cluster, From: end, Why: absent, Elsewhere: w.Elsewhere(end.Time)}
+	switch isNewer := w.Now.Revision > end.Revision; {
+	case isNewer && cluster != w.Cluster:
+		gap.Cluster, gap.From = w.Cluster, model.LogPoint{}
+	case isNewer && w.Every == 0:
+		gap.To, gap.Elsewhere = w.Now, "to save them, run: quorumd backup now"
+	case isNewer:
+		gap.To = w.Now
+	case w.Now.Revision != 0:
+		return nil
+	case w.OnDiskCluster == cluster && w.OnDisk > end.Revision:
+		gap.To.Revision, gap.Open, gap.Why = w.OnDisk, true, "this node's data directory has them, but the store does not"
+	case cluster != w.Cluster || !w.isBehind(end.Time):
+		return nil
+	}
+	return Unread{gap}
 }
 
 // Unrestorable returns an [Unread] if the agents upload the log, but the store has no snapshot for the newest part of

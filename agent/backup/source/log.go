@@ -48,9 +48,15 @@ func ClusterOfLog(ctx context.Context, cfg config.Config, store *backup.Store, n
 	if named != 0 {
 		return named, nil
 	}
+	id, _, err := chainEnd(ctx, cfg, store, report)
+	return id, err
+}
+
+// chainEnd returns the cluster of [ClusterOfLog], and the newest one of its chain.
+func chainEnd(ctx context.Context, cfg config.Config, store *backup.Store, report func(string)) (id, last model.ClusterID, _ error) {
 	h, err := store.History(ctx)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	rec, _ := record.Store{Dir: cfg.StateDir}.Load() // ignore the error, because the commands also work on other machines
 	own := rec.Cluster
@@ -58,19 +64,21 @@ func ClusterOfLog(ctx context.Context, cfg config.Config, store *backup.Store, n
 		own = 0
 	}
 	const remedy = "take the id from 'quorumd backup list', and add --cluster ID"
-	switch c := h.ChooseBackup(own); {
+	c := h.ChooseBackup(own)
+	switch id = c.Backup.Cluster(); {
 	case !c.EndKnown():
-		return 0, fmt.Errorf("the order of the clusters is unknown, because %s: %s", c.Broken, remedy)
+		return 0, 0, fmt.Errorf("the order of the clusters is unknown, because %s: %s", c.Broken, remedy)
 	case c.Several:
-		return 0, errors.New("the store has several clusters: " + remedy)
+		return 0, 0, errors.New("the store has several clusters: " + remedy)
 	case !c.Found():
-		return 0, replay.NotStored{Err: errors.New("the store has no backup (or only marked ones, see 'quorumd backup list')")}
-	default:
-		if id := c.Backup.Cluster(); id != c.Last {
-			report(fmt.Sprintf("warning: the newest cluster %s has no usable snapshot, so the data is that of the earlier cluster %s, and lacks all later writes", c.Last, id))
+		if dispute := store.DisputeOf(ctx, c.Last); dispute != nil {
+			return 0, 0, dispute.Err()
 		}
-		return c.Backup.Cluster(), nil
+		return 0, 0, replay.NotStored{Err: errors.New("the store has no backup (or only marked ones, see 'quorumd backup list')")}
+	case id != c.Last:
+		report(fmt.Sprintf("warning: the newest cluster %s has no usable snapshot, so the data is that of the earlier cluster %s, and lacks all later writes", c.Last, id))
 	}
+	return id, c.Last, nil
 }
 
 // Export writes the data of a moment to a new file, as an ordinary snapshot. After an error, the file does
@@ -85,10 +93,7 @@ func Export(ctx context.Context, cfg config.Config, store *backup.Store, m Momen
 	}
 	defer os.Remove(out.Name()) // ignore the error, because after the rename the file does not exist
 	defer out.Close()           // ignore the error, because Sync has returned any write error
-	if m.Cluster, err = ClusterOfLog(ctx, cfg, store, m.Cluster, report); err != nil {
-		return Replayed{}, err
-	}
-	s, err := OpenMoment(ctx, store, m, Options{TempDirs: append(TempDirs(cfg.Etcd.DataDir), filepath.Dir(path)), Guard: GuardOf(cfg),
+	s, err := OpenChosen(ctx, cfg, store, m, Options{TempDirs: append(TempDirs(cfg.Etcd.DataDir), filepath.Dir(path)), Guard: GuardOf(cfg),
 		Progress: func(string, int64, int64) {}}, report)
 	if err != nil {
 		return Replayed{}, err

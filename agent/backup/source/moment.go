@@ -18,8 +18,13 @@ import (
 // data that is whole.
 type Moment struct {
 	Cluster model.ClusterID
+	// Base is the name of the backup with which the replay must begin, or empty. Only so can a marked one do that.
+	Base string
 	replay.Target
 }
+
+// Latest reports whether the moment has no target.
+func (m Moment) Latest() bool { return m.Revision == 0 && m.Time.IsZero() }
 
 // Replayed describes the data of a [Moment].
 type Replayed struct {
@@ -31,6 +36,15 @@ type Replayed struct {
 	Warning string
 	// Unread has the writes that belong to the moment, or can, but that the data lacks.
 	Unread replay.Unread
+	// Revision is the last one in the data.
+	Revision int64
+	// Dispute is the open dispute of the cluster, or nil.
+	Dispute backup.Dispute
+}
+
+// End returns the last revision of the data, and its time.
+func (r Replayed) End() model.LogPoint {
+	return model.LogPoint{Revision: r.Revision, Time: cmp.Or(r.At.Time, r.Base.Time)}
 }
 
 // replayerIn returns a replayer whose temporary files are in one of the directories.
@@ -44,15 +58,35 @@ func replayerIn(store *backup.Store, dirs []string, guard reserve.Guard, report 
 	}}
 }
 
-// OpenMoment is like [Open], for a moment of a cluster in a store.
-func OpenMoment(ctx context.Context, store *backup.Store, m Moment, o Options, report func(string)) (*Snapshot, error) {
+// OpenMoment is like [Open], for a moment of a cluster in a store. It returns disputed data only if the moment names its base.
+func OpenMoment(ctx context.Context, store *backup.Store, m Moment, o Options, report func(string)) (s *Snapshot, err error) {
 	p := replayerIn(store, o.TempDirs, o.Guard, report)
+	var dispute backup.Dispute
+	if m.Base == "" {
+		dispute = store.DisputeOf(ctx, m.Cluster)
+	} else if p.Base, err = store.Info(ctx, m.Base); err != nil {
+		return nil, fmt.Errorf("%w; take a name from 'quorumd backup list'", err)
+	}
+	switch s, err = openWith(ctx, p, m, o); {
+	case errors.As(err, new(replay.NotStored)) && dispute != nil:
+		return nil, errors.Join(err, dispute.Err())
+	case err != nil:
+		return nil, err
+	case dispute.Suspects(s.Backup):
+		s.Close()
+		return nil, dispute.Err()
+	}
+	s.Replayed.Revision, s.Replayed.Dispute = max(s.Contents.Revision, s.Backup.Revision), dispute
+	return s, nil
+}
+
+func openWith(ctx context.Context, p replay.Replayer, m Moment, o Options) (*Snapshot, error) {
 	if m.Target != (replay.Target{}) {
 		result, err := p.To(ctx, m.Cluster, m.Target)
 		if err != nil {
 			return nil, err
 		}
-		return replayed(ctx, store, result, "")
+		return replayed(ctx, p.Store, result, "")
 	}
 	s, err := openLatest(ctx, p, m, o)
 	if err != nil || s.Replayed.Warning != "" { // the warning's gap has no end
@@ -67,14 +101,15 @@ func OpenMoment(ctx context.Context, store *backup.Store, m Moment, o Options, r
 	return s, nil
 }
 
-func openLatest(ctx context.Context, p replay.Replayer, m Moment, o Options) (*Snapshot, error) {
-	store := p.Store
-	newest, err := store.Newest(ctx, m.Cluster)
-	if err != nil {
-		return nil, err
+func openLatest(ctx context.Context, p replay.Replayer, m Moment, o Options) (_ *Snapshot, err error) {
+	store, newest := p.Store, p.Base
+	if newest.Name == "" {
+		if newest, err = store.Newest(ctx, m.Cluster); err != nil {
+			return nil, err
+		}
 	}
 	if newest.Name == "" {
-		return nil, fmt.Errorf("there is no backup of cluster %s that is not marked: take the id from 'quorumd backup list'", m.Cluster)
+		return nil, replay.NotStored{Err: fmt.Errorf("there is no backup of cluster %s that is not marked: take the id from 'quorumd backup list'", m.Cluster)}
 	}
 	result, warning, err := p.Latest(ctx, newest)
 	if err != nil {
@@ -100,7 +135,7 @@ func replayed(ctx context.Context, store *backup.Store, r replay.Result, warning
 		return nil, errors.Join(err, r.File.Close())
 	}
 	return &Snapshot{Path: pathOf(r.File), temporary: r.File, Contents: c, Cluster: r.Base.Cluster, Store: store, Backup: r.Base,
-		Replayed: Replayed{r.Base, r.At, warning, append(r.Unread, unusable(r.Base.Cluster, r.At, warning)...)}}, nil
+		Replayed: Replayed{Base: r.Base, At: r.At, Warning: warning, Unread: append(r.Unread, unusable(r.Base.Cluster, r.At, warning)...)}}, nil
 }
 
 // unusable returns the part of the log after the data, if there is a warning about it.

@@ -185,6 +185,7 @@ func (u *logUpload) run(ctx context.Context, r backup.LogRange) (err error) {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		check := u.Store.CheckLog(r)
+		check.Disputed = func() bool { return u.Agent.Findings().Of(u.db.Member).State == model.DataDisputed }
 		restorable, err := u.ensureBase(ctx, check, r.End.Last)
 		if err != nil {
 			return err
@@ -342,10 +343,10 @@ func (u *logUpload) flush(ctx context.Context) error {
 	return nil
 }
 
-// checkData returns an error if the member's data differs.
+// checkData returns an error if the member's data is wrong.
 func (u *logUpload) checkData() error {
 	if !backuprules.UploadsLog(u.Agent.Findings().Of(u.db.Member).State) {
-		return errors.New("the data of the node's member differs from that of another member, so it uploads no log")
+		return errors.New("the data of the node's member differs from that of the majority, so it uploads no log")
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func (u *logUpload) ensureBase(ctx context.Context, check *backup.LogCheck, end 
 	}
 	u.renewals = u.renewals.Stored(u.db.Cluster, time.Now())
 	u.Report(ctx, b)
-	if b.Marked() {
+	if !check.Accepts(b) {
 		return false, fmt.Errorf("the log needs a snapshot, but %s is marked", b.Name)
 	}
 	return true, nil

@@ -129,7 +129,7 @@ func TestLogStopsAtDoubt(t *testing.T) {
 				l.wantLatest(root)
 				return
 			}
-			l.wantRefusal(replay.Target{Revision: last}, "the old etcd can have applied it", fmt.Sprintf("to %d, from", good-1))
+			l.wantRefusal(replay.Target{Revision: last}, "the old etcd can have applied it", fmt.Sprintf("to %d, from", good))
 			data, warning := l.latest()
 			if l.wantSame("without a target", data, before); !strings.Contains(warning, "can have applied it") {
 				t.Errorf("got the warning %q, want one about the request", warning)
@@ -180,7 +180,7 @@ func TestLogWrongReplay(t *testing.T) {
 		}
 	})
 	// The replay reaches this revision, but with other data. Only the mark after the target shows that.
-	skips.wantRefusal(replay.Target{Revision: good + 3}, "but etcd had revision", fmt.Sprintf("to %d, from", good))
+	skips.wantRefusal(replay.Target{Revision: good + 3}, "but etcd had revision", fmt.Sprintf("to %d, from", good+1))
 	skips.wantSame("before the skipped entry", skips.at(replay.Target{Revision: good}), before)
 
 	next := u.snapshot()
@@ -370,7 +370,7 @@ func TestLogBadInput(t *testing.T) {
 	u.start().sync()
 	last := l.puts(c, "/c", 3)
 	u.sync().stop()
-	works := fmt.Sprintf("revisions 1 to %d, from", good)
+	works := fmt.Sprintf("revisions 1 to %d, from", open)
 	for name, harm := range map[string]func(l *logLab, path string) error{
 		"missing": func(_ *logLab, path string) error { return os.Remove(path) },
 		"empty":   func(_ *logLab, path string) error { return os.Truncate(path, 0) },
@@ -392,7 +392,7 @@ func TestLogBadInput(t *testing.T) {
 			l.ok(harm(l, l.segments()[middle]))
 			l.wantRefusal(replay.Target{Revision: last}, "the stored log is damaged", works)
 			l.wantSame("an earlier target", l.at(replay.Target{Revision: good}), atGood)
-			l.wantRefusal(replay.Target{Revision: open}, "the stored log is damaged", works)
+			l.wantSame("the revision that the refusal names", l.at(replay.Target{Revision: open}), before)
 			data, warning := l.latest()
 			if l.wantSame("without a target", data, before); !strings.Contains(warning, "damaged") {
 				t.Errorf("got the warning %q, want one about the damage", warning)
@@ -484,10 +484,27 @@ func TestLogNotFromWrongMember(t *testing.T) {
 	u.stop()
 	l.puts(l.client(l.member(0), ""), "/WRONG", 1)
 	own := got(u.Client.Database(l.ctx, l.member(0).ClientURL)).Member
-	for _, state := range []model.DataState{model.DataWrong, model.DataDisputed} {
-		u.fake().findings = func() model.Findings { return model.Findings{{Member: own, State: state}} }
-		if err := u.start().failure(); err == nil || l.stored("WRONG") {
-			t.Errorf("the data is %s: got the error %v; want one, and no upload", state, err)
-		}
+	u.fake().findings = func() model.Findings { return model.Findings{{Member: own, State: model.DataWrong}} }
+	if err := u.start().failure(); err == nil || l.stored("WRONG") {
+		t.Errorf("got the error %v; want one, and no upload", err)
 	}
+}
+
+// TestLogInDispute has only marked backups. The log continues, but only a named backup can begin a replay.
+func TestLogInDispute(t *testing.T) {
+	t.Parallel()
+	l := newLogLab(t, 1)
+	u, c := l.uploader(l.member(0)), l.client(l.member(0), "")
+	own := got(u.Client.Database(l.ctx, l.member(0).ClientURL)).Member
+	u.fake().findings = func() model.Findings { return model.Findings{{Member: own, State: model.DataDisputed}} }
+	u.start().sync().stop()
+	last := l.puts(c, "/during", 3)
+	u.start().sync()
+	all := got(l.store.List(l.ctx, l.id, 0))
+	if len(all) != 1 || all[0].Mark != backup.MarkDisputed {
+		t.Fatalf("the store has the backups %+v, want a single one with a mark", all)
+	}
+	l.wantRefusal(replay.Target{Revision: last}, "no log")
+	l.replays.Base = all[0]
+	l.wantSame("the named backup with its log", l.at(replay.Target{Revision: last}), l.truth(c))
 }

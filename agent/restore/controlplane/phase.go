@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/host/durable"
+	"github.com/quorumd/quorumd/agent/host/paths"
 	"github.com/quorumd/quorumd/agent/host/record"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/model/shell"
@@ -23,9 +24,7 @@ const restoreWords = "quorumd kubeadm restore"
 
 // restoreCommand returns the command that restores the plan in a directory, from any working directory.
 func (n Node) restoreCommand(dir string) string {
-	if whole, err := filepath.Abs(dir); err == nil {
-		dir = whole
-	}
+	dir = paths.Whole(dir)
 	if dir == DefaultDir {
 		return shell.Command(restoreWords, n.Flags...)
 	}

@@ -32,8 +32,6 @@ type Choice struct {
 	Above int64
 	// Alone makes this node the only member.
 	Alone bool
-	// Incomplete reports whether the snapshot can lack writes of the chosen moment.
-	Incomplete bool
 	// DropLeases removes all leases and their keys.
 	DropLeases bool
 }
@@ -66,7 +64,7 @@ func (n Node) Prepare(ctx context.Context, c Choice, dir string, now time.Time) 
 	}
 	highest := max(c.Contents.Revision, c.Above, old.revision)
 	p := Plan{Version: planVersion, Prepared: now.UTC(), DataRevision: c.Contents.Revision, FirstRevision: model.FirstRevision(highest, now),
-		Members: old.voters, Replaces: old.id, Incomplete: c.Incomplete, dir: dir}
+		Members: old.voters, Replaces: old.id, dir: dir}
 	if c.DropLeases {
 		p.Version, p.DropLeases = dropLeasesVersion, true
 	}

@@ -155,11 +155,8 @@ func TestChangeOfMind(t *testing.T) {
 	m.stop()
 	unused := m.restore(first).Cluster
 
-	data.Cluster, data.Incomplete = unused, true // the agent follows the disk, and so reports this cluster, too
+	data.Cluster = unused // the agent follows the disk, and so reports this cluster, too
 	second := m.prepare(data)
-	if !second.Incomplete {
-		t.Error("the plan does not say that its data is incomplete")
-	}
 	wantError(t, CheckUnused(second.dir), "nothing was prepared, because "+second.dir+" has the restore of "+second.PreparedAt())
 	for range 2 {
 		replaced, err := m.node().state.LoadReplaced(m.restore(second).Cluster)

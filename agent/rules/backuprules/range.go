@@ -116,6 +116,6 @@ func (g Gap) AfterFailure(f Failure, end string, now time.Time, wait time.Durati
 	return g, NoCause
 }
 
-// UploadsLog reports whether a member with this data may be the source of the log. If its data differs, its marks
-// can be wrong.
-func UploadsLog(data model.DataState) bool { return !data.Differs() }
+// UploadsLog reports whether a member with this data may be the source of the log. All members have the same entries,
+// so a dispute does not matter. A wrong member leaves the log to the majority, because its marks can be wrong.
+func UploadsLog(data model.DataState) bool { return data != model.DataWrong }

@@ -92,7 +92,7 @@ func TestDifferentData(t *testing.T) {
 		"wrong data refuses the last snapshot":     {LastData.Refuses(model.DataWrong), false},
 		"disputed data refuses a regular snapshot": {Regular.Refuses(model.DataDisputed), false},
 		"equal data uploads the log":               {UploadsLog(model.DataEqual), true},
-		"disputed data uploads the log":            {UploadsLog(model.DataDisputed), false},
+		"disputed data uploads the log":            {UploadsLog(model.DataDisputed), true},
 		"wrong data uploads the log":               {UploadsLog(model.DataWrong), false},
 	}.check(t)
 }

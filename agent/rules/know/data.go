@@ -1,6 +1,8 @@
 package know
 
 import (
+	"slices"
+
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/model/problem"
 	"github.com/quorumd/quorumd/agent/model/say"
@@ -10,6 +12,17 @@ import (
 // not be the source of a new member, a backup or a recovery.
 func (p *Pass) IsWrong(id model.MemberID) bool {
 	return p.State.Verify.Findings.Of(id).State == model.DataWrong
+}
+
+// IsDisputed reports whether a member's data differs from that of another one, and no majority has decided. Only an
+// operator can make such a member the source of a recovery.
+func (p *Pass) IsDisputed(id model.MemberID) bool {
+	isIt := func(v model.Voter) bool { return v.Member == id }
+	if p.State.Verify.Findings.Of(id).State != model.DataDisputed {
+		return false
+	}
+	isLeftAlone := slices.ContainsFunc(p.VotersNow(), isIt) && !slices.ContainsFunc(p.DisputedVoters(), isIt)
+	return !isLeftAlone
 }
 
 // WrongVoters returns the last known voters whose data is wrong, sorted by id.

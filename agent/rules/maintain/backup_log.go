@@ -32,15 +32,14 @@ const logGrace = 10 * time.Second
 // uploader has succeeded, because that one can lack an entry.
 func uploadsLog(p *know.Pass) bool {
 	before, isCandidate := candidatesBefore(p)
-	differs := func(id model.MemberID) bool { return p.State.Verify.Findings.Of(id).State.Differs() }
-	if !isCandidate || differs(p.Own) {
+	if !isCandidate {
 		return false
 	}
 	able := func(m model.Member) bool {
 		id := p.List.Instance(m)
 		role := p.View.Peers[id].Value.Log.Role
 		canUpload := role != "" && role != model.BackupsStalled
-		return canUpload && !differs(m.ID) && !p.AgentUnresponsive(id)
+		return canUpload && !p.AgentUnresponsive(id)
 	}
 	if !slices.ContainsFunc(before, able) {
 		return true

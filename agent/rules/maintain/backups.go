@@ -78,12 +78,6 @@ func Evidence(p *know.Pass, role model.BackupRole) model.Evidence {
 	if t.Findings.AnyDiffers() && p.DisputedVoters() == nil {
 		e.Findings = t.Findings.Only(func(f model.Finding) bool { return f.State != model.DataDisputed || !isVoter(f.Member) })
 	}
-	if e.Findings.AnyCopied() { // the backups of a member that was given up get their mark
-		e.Findings = slices.Clone(e.Findings)
-		for n, f := range e.Findings {
-			e.Findings[n].Copied = f.Copied && isVoter(f.Member)
-		}
-	}
 	return e
 }
 

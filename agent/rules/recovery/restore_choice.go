@@ -76,6 +76,9 @@ func (c BackupChoice) named(ver model.Verdict) model.Verdict {
 
 // askAbout returns the question for an operator if the choice is not in doubt.
 func askAbout(p *know.Pass, c BackupChoice, cause say.Text) model.Verdict {
+	if p.View.Store.Value[c.Backup.Cluster()].Disputed {
+		cause = say.Detailf("%s; the data of its members was disputed", cause)
+	}
 	switch {
 	case c.ofOtherGroup() && c.Found():
 		return witness.AskOperator(problem.CopyWithBackup, cause, say.Detail(c.Elsewhere))
@@ -206,13 +209,13 @@ func prefersOwnChain(p *know.Pass, c BackupChoice) bool {
 }
 
 // restoresAlone reports whether the configuration allows the restore of a backup without an
-// operator. A backup of an earlier cluster needs an operator, unless it contains all writes.
+// operator. A backup of an earlier cluster needs an operator, unless it contains all writes. So does any after a dispute.
 func restoresAlone(p *know.Pass, c BackupChoice) bool {
 	switch p.Config.Restore {
 	case model.RestoreFinal:
 		return c.Backup.Final
 	case model.RestoreNewest:
-		return c.Backup.Final || c.Backup.Cluster() == c.Last
+		return c.Backup.Final || c.Backup.Cluster() == c.Last && !p.View.Store.Value[c.Last].Disputed
 	}
 	return false
 }

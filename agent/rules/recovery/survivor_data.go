@@ -234,6 +234,9 @@ func chooseData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 	if r.End == model.WrongLog {
 		return model.Verdict{Reason: model.DataLost, Detail: "only data that differed from that of the majority is left; restore a backup: quorumd restore"}, true
 	}
+	if p.IsDisputed(p.View.Data.Value.Member) {
+		return model.Verdict{Reason: model.DataLost, Detail: "the data that is left is disputed, and can be wrong; choose a copy from 'quorumd backup list', or the data directory of a node, and restore it: quorumd restore"}, true
+	}
 	if onlyLearner(p, others) && !rec.OffersData() && !r.Disks.Whole {
 		return model.Verdict{Reason: model.DataLost, Detail: "only a learner is left, which can lack most of the data; restore a snapshot: quorumd restore"}, true
 	}

@@ -93,7 +93,7 @@ func whyUnread(p *know.Pass, v model.DataVolume, lost model.ClusterID) string {
 	case other != lost:
 		return "it has cluster " + other.String() + ", which can be newer"
 	case v.Differs:
-		return "its data differed from that of the majority"
+		return "its data differed from that of another member"
 	case read.Failures > 0 && read.Ended.After(attach.Ended):
 		return "cannot be read: " + read.LastErr
 	case p.IsTerminated(v.AttachedTo):

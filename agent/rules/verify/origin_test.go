@@ -50,12 +50,8 @@ func TestCopyIsNoWitness(t *testing.T) {
 		if states(a) != "ddd" || d.Action != nil || d.Summary.Kind != model.StepDecide || !strings.Contains(d.Summary.Cause, "i-2, i-3 have the same data, but i-3 can") {
 			t.Errorf("%s: got the states %s, the action %v and the summary %+v, want a dispute for an operator", name, states(a), d.Action, d.Summary)
 		}
-		if len(d.Compared.Equal) > 0 || slices.ContainsFunc(d.Evidence.Findings, func(f model.Finding) bool { return !f.Copied }) {
-			t.Errorf("%s: got the evidence %+v, want nothing that confirms or marks a backup", name, d.Evidence)
-		}
-		a.View.Members.Value.Members = a.View.Members.Value.Members[:2]
-		if found := a.Decide().Evidence.Findings; found.Of(3).Copied || !found.Of(1).Copied {
-			t.Errorf("%s: after the removal of i-3, got the evidence %+v, want a mark only on its backups", name, found)
+		if len(d.Compared.Equal) > 0 || len(d.Evidence.Findings.In(model.DataDisputed)) != 3 {
+			t.Errorf("%s: got the evidence %+v, want no confirmation, and a mark for each member", name, d.Evidence)
 		}
 	}
 }

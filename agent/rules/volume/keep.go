@@ -15,7 +15,7 @@ func Keep(p *know.Pass, c model.ClusterID) (model.Verdict, bool) {
 	if !p.Config.DataVolume {
 		return model.Verdict{}, false
 	}
-	tag := model.VolumeTag{Cluster: c, Owner: p.View.Self.Instance, Differs: c == p.ID.Cluster && p.IsWrong(p.Own)}
+	tag := model.VolumeTag{Cluster: c, Owner: p.View.Self.Instance, Differs: c == p.ID.Cluster && (p.IsWrong(p.Own) || p.IsDisputed(p.Own))}
 	if r := p.Record().Recovery; r != nil && fence.Successor(p, r).ClusterID() == c {
 		tag.Succession = r.Succession()
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"regexp"
 
+	"github.com/quorumd/quorumd/agent/host/paths"
 	"github.com/quorumd/quorumd/agent/host/smallfile"
 	"github.com/quorumd/quorumd/agent/model/shell"
 )
@@ -37,7 +38,7 @@ var indentedBlock = regexp.MustCompile(`(?m)^[ \t]+-----(BEGIN|END) `)
 // It returns "" for any other file.
 func (f *file) otherFormat() string {
 	convert := func(what, command string) string {
-		return f.path + " " + what + ": use the file that this command writes: openssl " + command + " -in " + shell.Quote(f.path) + " -out " + shell.Quote(f.path+".converted")
+		return f.path + " " + what + ": use the file that this command writes: openssl " + command + " -in " + shell.Quote(paths.Whole(f.path)) + " -out " + shell.Quote(paths.Whole(f.path)+".converted")
 	}
 	text := plainPEM(f.data)
 	_, certErr := x509.ParseCertificate(f.data)

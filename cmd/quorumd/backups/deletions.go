@@ -15,6 +15,7 @@ import (
 	"github.com/quorumd/quorumd/agent/backup/undelete"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/keychange"
+	"github.com/quorumd/quorumd/agent/host/paths"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/model/shell"
 	"github.com/quorumd/quorumd/agent/tls/certs"
@@ -239,7 +240,7 @@ func countKeys(n int) string {
 
 // placeOfLog returns the flags with which an advised command reads the same log as this one.
 func placeOfLog(a *cli.App, url string, running model.ClusterID) logPlace {
-	return logPlace{a.ConfigPath, url, a.BackupKeyPath, running}
+	return logPlace{paths.Whole(a.ConfigPath), url, paths.Whole(a.BackupKeyPath), running}
 }
 
 // lateDeletions returns the ungrouped deletions that the list does not show as one row, the most keys first.

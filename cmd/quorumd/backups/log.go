@@ -14,28 +14,32 @@ import (
 	"github.com/quorumd/quorumd/agent/backup/replay"
 	"github.com/quorumd/quorumd/agent/backup/source"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/model/shell"
 	"github.com/quorumd/quorumd/cmd/quorumd/cli"
 )
 
 func backupExportCommand(a *cli.App) *cobra.Command {
 	var from string
 	cmd := &cobra.Command{
-		Use:   "export FILE",
+		Use:   "export [BACKUP] FILE",
 		Short: "Write the data of any moment to a file, as a snapshot of etcd",
 		Long: `Replay the stored log on top of a snapshot, and write the result to a new file. The file is an
 ordinary snapshot of etcd, with the keys, revisions, leases and users of that moment. The
 command changes neither the cluster nor the store. It needs backup.log.every, except with --latest.
 
 With --revision, the command writes exactly that moment, or fails. With --time, it writes what
-an agent had read by then, or fails. With --latest, it uses as much of the log as is whole.
+an agent had read by then, or fails. With --latest, the file has each write before the
+command, which waits for the next upload of the log if necessary.
 
 If the file can lack writes of that moment, the command still writes it, names these writes,
-and exits with 6. That happens if the log is damaged, if another node has its end, if the
-time is only an estimate, or if a replaced cluster can have had later writes.`,
+and exits with 6. That happens if the log is damaged, if the store lacks its end, if the
+time is only an estimate, or if a replaced cluster can have had later writes.
+
+The replay never begins with a marked backup, unless you name that as BACKUP.`,
 		Example: `  quorumd backup export --revision 1819 before.db
   quorumd backup export --time 2026-12-27T08:43:29Z before.db
   quorumd backup export --url s3://bucket/etcd --latest newest.db`,
-		Args: cobra.ExactArgs(1),
+		Args: cobra.RangeArgs(1, 2),
 	}
 	output, flags := cli.OutputFlag(cmd, "text", "json"), AddMomentFlags(cmd)
 	a.BackupKeyFlag(cmd)
@@ -45,22 +49,30 @@ time is only an estimate, or if a replaced cluster can have had later writes.`,
 		if err != nil || m == nil {
 			return cmp.Or[error](err, cli.UsageError{Err: errors.New("one of --revision, --time and --latest is required; to see what the store has, run: quorumd backup list")})
 		}
-		if args[0] == "-" {
+		file := args[len(args)-1]
+		if len(args) == 2 {
+			if err := BeginWith(m, args[0]); err != nil {
+				return err
+			}
+		} else if _, _, isBackup := backup.SplitName(file); isBackup {
+			return cli.Mistake("the file is missing: add its name after that of the backup")
+		}
+		if file == "-" {
 			return cli.UsageError{Err: errors.New("the command cannot write to standard output: name a file")}
 		}
 		store, err := a.BackupStore(cmd.Context(), from)
 		if err != nil {
 			return err
 		}
-		seen := witnessFor(cmd.Context(), a, from)
-		unread := seen.unreadFor(cmd.Context(), store, *m)
-		r, err := source.Export(cmd.Context(), a.RunningConfig(), store, *m, args[0], a.Step)
+		demand := demandOf(cmd.Context(), a, from, store, *m)
+		r, err := source.Export(cmd.Context(), a.RunningConfig(), store, *m, file, a.Step)
 		if err != nil {
-			return seen.WithOtherNodes(err)
+			return demand.WithOtherNodes(err)
 		}
-		unread = errors.Join(r.Unread.Err(), unread)
+		unread := demand.Lacks(cmd.Context(), r)
+		WarnIfMarked(a.UI, r.Base)
 		SayReplayed(a.UI, r)
-		result := exportResult{args[0], r.Base.Cluster, r.Base.Name, cmp.Or(r.At.Revision, r.Base.Revision), cmp.Or(r.At.Time, r.Base.Time).UTC(), r.Warning}
+		result := exportResult{file, r.Base.Cluster, r.Base.Name, r.Revision, r.End().Time.UTC(), r.Warning}
 		if output.Value == "json" {
 			return cmp.Or(a.UI.JSON(result), unread)
 		}
@@ -82,6 +94,7 @@ type exportResult struct {
 
 // SayReplayed says where the data of a replay ends, and what the log has added.
 func SayReplayed(u *cli.UI, r source.Replayed) {
+	SayDispute(u, r.Dispute)
 	if r.At.Index == 0 {
 		u.Say("The data is that of %s. The log adds nothing to it.", cli.Clean(r.Base.Name))
 		return
@@ -123,8 +136,11 @@ func SayLaterLog(ctx context.Context, a *cli.App, s backup.Snapshot) {
 	if hasBreak := r.Ended() || r.History > 0; hasBreak {
 		flag = "--time " + r.Mark.Time.UTC().Format(time.RFC3339Nano)
 	}
+	if flag = "use " + flag + " instead of the name."; s.Marked() {
+		flag = "run: " + shell.Command("quorumd restore --latest", s.Name)
+	}
 	if r.Mark.Revision > s.Revision {
-		a.UI.Say("The stored log has %s more, up to %s. To get these writes, too, use %s instead of the name.", Gain(s, r.Mark), r.Mark, flag)
+		a.UI.Say("The stored log has %s more, up to %s. To get these writes, too, %s", Gain(s, r.Mark), r.Mark, flag)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/backup/source"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/cmd/quorumd/cli"
@@ -23,7 +24,7 @@ func AddMomentFlags(cmd *cobra.Command) *MomentFlags {
 	m, f := &MomentFlags{cmd: cmd}, cmd.Flags()
 	f.Int64Var(&m.revision, "revision", 0, "use the stored log up to this revision")
 	f.StringVar(&m.time, "time", "", "use the stored log up to this time, such as 2026-12-27T08:43:29Z, 10m or '10 minutes ago'")
-	f.BoolVar(&m.latest, "latest", false, "use the newest backup, and all of the stored log that is whole")
+	f.BoolVar(&m.latest, "latest", false, "use the newest backup, and all of the stored log")
 	clusterFlag(cmd, &m.cluster)
 	return m
 }
@@ -47,6 +48,16 @@ func (m *MomentFlags) Moment() (*source.Moment, error) {
 		m.SayTime(chosen)
 	}
 	return chosen, err
+}
+
+// BeginWith lets the replay of a moment begin with the backup that an argument names.
+func BeginWith(m *source.Moment, argument string) error {
+	url, name, isBackup := backup.SplitName(argument)
+	if !isBackup || url != "" || m.Cluster != 0 {
+		return cli.Mistake("--revision, --time and --latest choose the snapshot themselves: remove it, or take a name from 'quorumd backup list', without --cluster")
+	}
+	m.Base = name
+	return nil
 }
 
 // SayTime prints the time that an age means, because the same words select a later moment in the next command.

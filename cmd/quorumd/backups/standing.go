@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -68,12 +69,15 @@ func madeBy(s backup.Snapshot) string {
 	if s.Member == 0 {
 		return "-"
 	}
-	for _, v := range s.Voters {
-		if v.Member == s.Member && v.Instance != "" {
-			return cli.Clean(string(v.Instance))
-		}
+	return cli.Clean(s.Maker())
+}
+
+// SayDispute names the copies of a dispute, after a command has found other data.
+func SayDispute(u *cli.UI, d backup.Dispute) {
+	if d != nil {
+		WarnOf(u, errors.New(d.String()))
+		u.Say("This command uses none of them, but a backup that is not disputed.")
 	}
-	return s.Member.String()
 }
 
 func isCopy(s backup.Snapshot) bool { return s.Mark == backup.MarkCopy }

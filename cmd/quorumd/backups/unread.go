@@ -13,7 +13,6 @@ import (
 	"github.com/quorumd/quorumd/agent/backup/source"
 	"github.com/quorumd/quorumd/agent/daemon"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/restore"
 	"github.com/quorumd/quorumd/cmd/quorumd/cli"
 )
 
@@ -31,7 +30,7 @@ type witness struct {
 // witnessFor returns the witness for the value of --url.
 func witnessFor(ctx context.Context, a *cli.App, url string) witness {
 	cfg := a.RunningConfig()
-	if url != "" && url != cfg.Backup.URL {
+	if url != "" && strings.TrimRight(url, "/") != strings.TrimRight(cfg.Backup.URL, "/") {
 		return witness{app: a}
 	}
 	return witness{daemon.Witness(ctx, cfg), a, true}
@@ -47,38 +46,34 @@ func (w witness) unreadEnd(ctx context.Context, store *backup.Store, cluster mod
 	if err != nil || provenWhole {
 		return err
 	}
-	if missing := daemon.MissingBackup(ctx, w.app.RunningConfig()); missing != "" {
-		err = fmt.Errorf("%w, because %s; to use that backup, run this command on that node", cli.ErrIncomplete, missing)
-	}
-	return errors.Join(unread.Err(), err)
+	return errors.Join(unread.Err(), w.missingBackup(ctx, 0))
 }
 
-// unreadFor is like unreadEnd for --latest. A target is either in the log or refused, so for a target, it only
-// waits for an upload that can have it.
-func (w witness) unreadFor(ctx context.Context, store *backup.Store, m source.Moment) error {
-	if m.Revision == 0 && m.Time.IsZero() {
-		return w.unreadEnd(ctx, store, m.Cluster)
+// missingBackup returns an error if only another node has the newest backup, and that is above a revision.
+func (w witness) missingBackup(ctx context.Context, revision int64) error {
+	if missing := daemon.MissingBackupAbove(ctx, w.app.RunningConfig(), revision); missing != "" {
+		return fmt.Errorf("%w, because %s; to use that backup, run this command on that node", cli.ErrIncomplete, missing)
 	}
-	if m.Revision != 0 {
-		w.Now.Revision = min(w.Now.Revision, m.Revision+1)
-	} else if w.Now.Time.Sub(m.Time) > w.Lag() {
-		return nil
-	}
-	_, _ = w.End(ctx, store, cmp.Or(m.Cluster, w.Cluster), 0, w.app.Step) // the replay reports what is missing
 	return nil
 }
 
-// UnreadBeforeRestore calls unreadFor if a restore selects a moment.
-func UnreadBeforeRestore(ctx context.Context, a *cli.App, o restore.Options) (witness, error) {
-	if o.Moment == nil {
-		return witness{}, nil
+// unreadFor is like unreadEnd for --latest. A target is either in the log or refused, so for a target, it only waits.
+func (w witness) unreadFor(ctx context.Context, store *backup.Store, m source.Moment) error {
+	if m.Latest() {
+		return w.unreadEnd(ctx, store, m.Cluster)
 	}
-	store, err := o.Store(ctx, "")
-	if err != nil {
-		return witness{}, nil // the restore reports this error
+	w.awaitUpload(ctx, store, m)
+	return nil
+}
+
+// awaitUpload waits if the next upload of the log can have writes of a moment.
+func (w witness) awaitUpload(ctx context.Context, store *backup.Store, m source.Moment) {
+	if m.Revision != 0 {
+		w.Now.Revision = min(w.Now.Revision, m.Revision+1)
 	}
-	w := witnessFor(ctx, a, "")
-	return w, w.unreadFor(ctx, store, *o.Moment)
+	if w.own && (m.Time.IsZero() || w.Now.Time.Sub(m.Time) <= w.Lag()) {
+		_, _ = w.End(ctx, store, cmp.Or(m.Cluster, w.Cluster), 0, w.app.Step) // the caller finds what is missing
+	}
 }
 
 // WithOtherNodes adds the nodes that can have more of the log to an error of the store.

@@ -10,12 +10,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/host/paths"
 	"github.com/quorumd/quorumd/agent/model/nearest"
 )
 
 // The flags whose values the shell completes with files, or only with directories.
 var (
-	fileFlags      = []string{"backup-key", "binary", "ca", "ca-file", "cert-file", "config", "file", "key-file", "socket", "ssh-key", "write-ca"}
+	fileFlags      = []string{"backup-key", "binary", "ca", "ca-file", "cert-file", "config", "file", "key-file", "manifest", "socket", "ssh-key", "write-ca"}
 	directoryFlags = []string{"data-dir", "dir", "state-dir"}
 )
 
@@ -35,6 +36,23 @@ func UnifyFlags(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		UnifyFlags(sub)
 	}
+}
+
+// GivenFlags returns the flags of the command line, except for some, as words that work in any directory.
+func GivenFlags(flags *pflag.FlagSet, except ...string) (words []string) {
+	flags.Visit(func(f *pflag.Flag) {
+		switch value := f.Value.String(); {
+		case slices.Contains(except, f.Name):
+		case f.Value.Type() == "bool" && value == "true":
+			words = append(words, "--"+f.Name)
+		case f.Value.Type() == "bool":
+		case slices.Contains(fileFlags, f.Name), slices.Contains(directoryFlags, f.Name):
+			words = append(words, "--"+f.Name, paths.Whole(value))
+		default:
+			words = append(words, "--"+f.Name, value)
+		}
+	})
+	return words
 }
 
 // CompleteFiles lets the shell offer files.

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/daemon"
+	"github.com/quorumd/quorumd/agent/host/paths"
 	"github.com/quorumd/quorumd/agent/member/kubeadm"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore/controlplane"
@@ -59,12 +59,13 @@ func (a *App) ControlPlaneNode(f *ControlPlaneFlags) (n controlplane.Node, cfg c
 	if f.Dir == "" {
 		return n, cfg, Mistake("--dir is empty: name a directory, such as %s", controlplane.DefaultDir)
 	}
-	if n, err = controlplane.ReadNode(a.ManifestPath(f.Manifest), cfg); err != nil {
+	f.Dir = paths.Whole(f.Dir) // printed commands have both paths
+	if n, err = controlplane.ReadNode(paths.Whole(a.ManifestPath(f.Manifest)), cfg); err != nil {
 		return n, cfg, UsageError{err}
 	}
 	for _, flag := range [][2]string{{"--config", a.ConfigPath}, {"--manifest", f.Manifest}} {
-		if path, err := filepath.Abs(flag[1]); err == nil && flag[1] != "" {
-			n.Flags = append(n.Flags, flag[0], path)
+		if flag[1] != "" {
+			n.Flags = append(n.Flags, flag[0], paths.Whole(flag[1]))
 		}
 	}
 	return n, cfg, nil

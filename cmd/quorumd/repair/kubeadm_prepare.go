@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/quorumd/quorumd/agent/model/shell"
 	"github.com/quorumd/quorumd/agent/restore"
@@ -36,9 +37,9 @@ later steps do not repeat them.
 The new cluster has the same voters as the old one. If most of their machines are lost, add
 --alone. This node then becomes the only member, and you add the others with 'kubeadm join'.
 
-If the data can lack writes of the chosen moment, the command still writes it, names these
-writes, and exits with 6. With --latest, it only warns of the last seconds, which no upload
-has had yet. To keep those, give the data directory of an intact member.`,
+If the data is known to lack writes of the chosen moment, the command refuses, and names the
+revision that it can reach. While etcd serves, --latest has each write before the command.
+To keep the later ones, too, give the data directory of an intact member.`,
 		Example: `  quorumd kubeadm prepare --latest
   quorumd kubeadm prepare --time 10m
   quorumd kubeadm prepare --alone snapshot.db`,
@@ -54,19 +55,19 @@ has had yet. To keep those, give the data directory of an intact member.`,
 		if o.Moment, err = moment.Moment(); err != nil {
 			return err
 		}
-		if (o.Moment != nil) == (len(args) == 1) {
+		if o.Moment == nil && len(args) == 0 {
 			return cli.Mistake("either a snapshot or one of --latest, --time and --revision is required; to see what the store has, run: quorumd backup list")
 		}
-		if o.Moment == nil {
-			o.Snapshot = args[0]
+		if err := takeArgument(&o, args); err != nil {
+			return err
 		}
 		o.Stdin, o.Progress, o.Keys = a.UI.In, a.UI.Progress(), a.BackupKeys(cmd.Context())
-		return prepareRestore(cmd.Context(), a, flags, o, alone)
+		return prepareRestore(cmd.Context(), a, cmd.Flags(), flags, o, alone)
 	}
 	return cmd
 }
 
-func prepareRestore(ctx context.Context, a *cli.App, flags *cli.ControlPlaneFlags, o restore.Options, alone bool) error {
+func prepareRestore(ctx context.Context, a *cli.App, given *pflag.FlagSet, flags *cli.ControlPlaneFlags, o restore.Options, alone bool) error {
 	node, cfg, err := a.ControlPlaneNode(flags)
 	if err != nil {
 		return err
@@ -75,25 +76,27 @@ func prepareRestore(ctx context.Context, a *cli.App, flags *cli.ControlPlaneFlag
 		return err
 	}
 	cfg.Etcd.DataDir = node.DataDir
-	seen, unread := backups.UnreadBeforeRestore(ctx, a, o)
+	demand := backups.DemandOfRestore(ctx, a, o)
 	data, err := restore.OpenSnapshot(ctx, cfg, "quorumd kubeadm prepare -", o)
 	if err != nil {
 		if lacksStore := o.Moment != nil && errors.Is(err, fs.ErrNotExist); lacksStore {
 			return fmt.Errorf("%w; on a new machine, first mount or copy the backups to the directory of backup.url", err)
 		}
-		return seen.WithOtherNodes(err)
+		return demand.WithOtherNodes(err)
 	}
 	defer data.Close()
-	target := node.Target()
-	target.LacksBackups, target.Keep = unread != nil, func(dir string) string { return prepareInstead(dir, flags, o, alone) }
+	target, gap := node.Target(), demand.Lacks(ctx, data.Replayed)
+	target.LacksBackups, target.Keep = gap != nil, func(dir string) string { return prepareInstead(dir, given, flags.Dir) }
 	verdict, err := restore.Judge(ctx, data, target, o)
 	if err != nil {
 		return err
 	}
 	previewData(ctx, a, data, o, verdict)
-	unread = errors.Join(data.Replayed.Unread.Err(), unread)
+	if gap != nil {
+		return backups.Refusal(gap, data.Replayed.Revision, shell.Command("quorumd kubeadm prepare", acceptingWords(given, data.Replayed)...))
+	}
 	choice := controlplane.Choice{Path: data.Path, Contents: data.Contents, Cluster: data.Cluster, Above: verdict.Above,
-		Alone: alone, Incomplete: unread != nil, DropLeases: o.DropLeases}
+		Alone: alone, DropLeases: o.DropLeases}
 	p, err := node.Prepare(ctx, choice, flags.Dir, time.Now())
 	if err != nil {
 		return err
@@ -104,29 +107,14 @@ func prepareRestore(ctx context.Context, a *cli.App, flags *cli.ControlPlaneFlag
 	if len(p.LeftOut) > 0 {
 		a.UI.Say("The new cluster leaves out %s. Never start etcd there with its old data.", cli.Clean(controlplane.Names(p.LeftOut)))
 	}
-	if len(p.Members) > 1 && unread == nil {
+	if len(p.Members) > 1 {
 		a.UI.Say("Copy that directory to the other nodes. It contains all Secrets.")
-	}
-	if unread != nil {
-		return fmt.Errorf("%w\nBefore you prepare the restore again, run: %s", unread, p.RemoveCommand())
 	}
 	return nil
 }
 
 // prepareInstead returns the steps that replace the prepared data with that of a data directory.
-func prepareInstead(dataDir string, flags *cli.ControlPlaneFlags, o restore.Options, alone bool) string {
-	args := []string{dataDir}
-	if alone {
-		args = append(args, "--alone")
-	}
-	if o.DropLeases {
-		args = append(args, "--drop-leases")
-	}
-	if flags.Manifest != "" {
-		args = append(args, "--manifest", flags.Manifest)
-	}
-	if flags.Dir != controlplane.DefaultDir {
-		args = append(args, "--dir", flags.Dir)
-	}
-	return "stop the control plane, and prepare that data instead: " + controlplane.RemoveCommand(flags.Dir) + " && " + shell.Command("quorumd kubeadm prepare", args...)
+func prepareInstead(dataDir string, given *pflag.FlagSet, dir string) string {
+	args := append([]string{dataDir}, otherFlags(given, append([]string{"no-checksum", "other-cluster", "backup-key"}, momentFlags...)...)...)
+	return "stop the control plane, and prepare that data instead: " + controlplane.RemoveCommand(dir) + " && " + shell.Command("quorumd kubeadm prepare", args...)
 }

@@ -42,7 +42,9 @@ restore it on their own. If the store has etcd's log, the node also replays it, 
 the backup with --snapshot.
 
 The command says whether a comparison of the members has confirmed the backup. It passes over
-marked backups, whose data can be wrong. To restore one of them, name it with --snapshot.
+marked backups, whose data can be wrong or disputed. To restore one of them, name it with
+--snapshot. If the store shows later writes than it can restore, the command refuses, and names
+the revision that it can reach. To accept that loss, add it with --revision.
 
 To give a group a copy of another cluster's data, add --other-cluster. The other cluster, its
 group and its backups stay as they are.
@@ -63,12 +65,17 @@ give its member id instead.`,
 	cli.SocketFlag(cmd, &socket)
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "continue with the data, or restore the backup")
 	cmd.Flags().StringVar(&o.snapshot, "snapshot", "", "name of the backup (default: the newest one of the newest cluster)")
+	cmd.Flags().Int64Var(&o.revision, "revision", 0, "accept that the newest data ends at this revision, which the command has named")
 	cmd.Flags().StringVar(&o.abandon, "abandon", "", "continue without these instances, which EC2 cannot terminate (ids separated by commas)")
 	cmd.Flags().BoolVar(&o.otherCluster, "other-cluster", false, "allow a backup of another cluster, and leave that cluster as it is")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if a.Platform().Static() {
 			return errors.New(model.RestoreInstead)
 		}
+		if cmd.Flags().Changed("revision") && (o.revision < 1 || o.snapshot != "") {
+			return cli.Mistake("--revision needs the revision that this command has named, and cannot be combined with --snapshot")
+		}
+		o.again = shell.Command("quorumd recover --yes", cli.GivenFlags(cmd.Flags(), "yes", "revision", "output")...)
 		o.socket, o.json = a.ControlPath(socket), output.Value == "json"
 		return runRecover(cmd.Context(), a, o)
 	}
@@ -79,6 +86,8 @@ type recoverOptions struct {
 	socket, snapshot        string
 	abandon                 string // ids of instances, separated by commas
 	yes, otherCluster, json bool
+	revision                int64  // where the operator accepts that the data ends, or 0
+	again                   string // the same command with --yes, and without that revision
 }
 
 // recoverOutput is the result of quorumd recover as JSON.
@@ -130,9 +139,18 @@ func runRecover(ctx context.Context, a *cli.App, o recoverOptions) error {
 	if !o.yes && needsNoRecovery(s) {
 		return sayNoRecovery(a, r, s, o.json)
 	}
+	var gap error
+	if request.Newest && !needsNoRecovery(s) {
+		gap = tryRecovery(ctx, a, &r, o)
+	}
 	explainRecovery(a, r, s)
 	if !hasData {
-		explainChoice(a, r, o)
+		explainChoice(ctx, a, r, o)
+	}
+	if gap != nil && o.json && !o.yes {
+		return errors.Join(a.UI.JSON(r), gap)
+	} else if gap != nil {
+		return gap
 	}
 	if o.abandon != "" {
 		a.UI.Say("WARNING: The new cluster continues without %s. If these instances still run, they may accept writes, and these writes are lost. First make sure that no client reaches them.", cli.Clean(strings.ReplaceAll(o.abandon, ",", ", ")))

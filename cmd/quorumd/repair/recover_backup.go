@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/api/peer"
 	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/backup/source"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/model/shell"
 	"github.com/quorumd/quorumd/agent/restore"
@@ -38,6 +40,13 @@ func backupOf(ctx context.Context, a *cli.App, cluster model.ClusterID, s peer.S
 	chosen, err := store.Info(ctx, cmp.Or(o.snapshot, choice.Backup.Name))
 	if err != nil {
 		return chosen, err
+	}
+	if o.snapshot == "" {
+		dispute := store.DisputeOf(ctx, chosen.Cluster)
+		if dispute.Suspects(chosen) {
+			return chosen, chooseCopy(dispute)
+		}
+		backups.SayDispute(a.UI, dispute)
 	}
 	chosen.Final = choice.HasAllWrites(chosen.Stored())
 	own := []model.ClusterID{choice.Last}
@@ -80,6 +89,31 @@ func chooseForAgent(ctx context.Context, store *backup.Store, cluster model.Clus
 	}
 }
 
+// tryRecovery replays the log as the agent would, and corrects its end in r. It returns an error if the result lacks
+// writes that the store shows, unless the operator has accepted that.
+func tryRecovery(ctx context.Context, a *cli.App, r *recoverOutput, o recoverOptions) error {
+	store, err := a.BackupStore(ctx, "")
+	var got source.Replayed
+	if err == nil {
+		got, err = source.Try(ctx, a.RunningConfig(), store, r.Snapshot, a.Step)
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w\nTo restore the backup without the log, add: %s", err, shell.Command("--snapshot", r.Snapshot.Name))
+	}
+	r.Log = got.At
+	switch gap := got.Unread.Err(); {
+	case o.revision == got.Revision, o.revision == 0 && gap == nil:
+		return nil
+	case gap == nil:
+		return cli.Mistake("the newest data ends at revision %d, so remove --revision; for an earlier moment, use quorumd restore", got.Revision)
+	default:
+		return backups.Refusal(gap, got.Revision, o.again+" "+shell.Command("--revision", strconv.FormatInt(got.Revision, 10)))
+	}
+}
+
+// chooseCopy returns the error for a store that has only disputed data.
+func chooseCopy(d backup.Dispute) error { return fmt.Errorf("%w with --snapshot", d.Err()) }
+
 // alternatives are the backups that an operator could restore instead of the chosen one.
 type alternatives struct {
 	// Marked has the newer backups that were passed over because of their marks, the newest first.
@@ -108,8 +142,10 @@ func alternativesTo(ctx context.Context, a *cli.App, chosen backup.Snapshot, nam
 }
 
 // explainChoice says what is known about the backup that quorumd recover restores.
-func explainChoice(a *cli.App, r recoverOutput, o recoverOptions) {
-	backups.SayStanding(a.UI, r.Snapshot)
+func explainChoice(ctx context.Context, a *cli.App, r recoverOutput, o recoverOptions) {
+	if backups.SayStanding(a.UI, r.Snapshot); r.Snapshot.Marked() {
+		backups.SayLaterLog(ctx, a, r.Snapshot)
+	}
 	if n := len(r.Marked); n > 0 {
 		a.UI.Say("The command has passed over newer backups that are marked (%d). The newest one is %s: %s.", n, cli.Clean(r.Marked[0].Name), backups.WhyMarked(r.Marked[0]))
 	}
@@ -130,6 +166,9 @@ func explainChoice(a *cli.App, r recoverOutput, o recoverOptions) {
 
 // noBackup returns why quorumd recover chooses no backup of a cluster.
 func noBackup(ctx context.Context, store *backup.Store, cluster model.ClusterID) error {
+	if dispute := store.DisputeOf(ctx, cluster); dispute != nil {
+		return chooseCopy(dispute)
+	}
 	if latest, err := store.Latest(ctx, cluster, nil); err == nil && len(latest.Marked) > 0 {
 		last := latest.Marked[0]
 		return fmt.Errorf("all backups of cluster %s are marked, so their data can be wrong. The newest one is marked because %s. To choose it anyway, run: %s",

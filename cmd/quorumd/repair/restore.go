@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/model"
@@ -44,8 +45,9 @@ the data directory of a stopped member. A file can be in the formats gzip, zstd,
 tar. The command unpacks it to etcd's data directory or to /var/tmp, or to TMPDIR if that is set.
 
 With backup.log.every, replace SNAPSHOT with --latest to lose only the last seconds, or with
---revision or --time to go back to any moment. If the store cannot restore exactly that moment,
-the command refuses before it stops etcd.
+--revision or --time to go back to any moment. If the data is known to lack writes of that moment,
+the command refuses before it stops anything, and names the revision that it can reach.
+To begin the replay with a marked backup, such as a disputed copy, also give its name.
 
 Keys with leases return, too, such as the locks of other programs. The command lists them
 before it asks. --drop-leases removes them and all leases, as if they had expired.
@@ -94,8 +96,8 @@ members yourself with the commands that it prints.`,
 		if o.Moment, err = moment.Parse(); err != nil {
 			return err
 		}
-		if o.Moment != nil && (join || len(args) == 1) {
-			return cli.UsageError{Err: errors.New("--revision, --time and --latest choose the snapshot themselves, so remove the snapshot or --join")}
+		if o.Moment != nil && join {
+			return cli.UsageError{Err: errors.New("--revision, --time and --latest are for the node that restores the data, so remove them or --join")}
 		}
 		if o.Moment == nil && join == (len(args) == 1) {
 			return cli.UsageError{Err: errors.New("either a snapshot or --join is required, for example quorumd restore snapshot.db")}
@@ -106,8 +108,8 @@ members yourself with the commands that it prints.`,
 		if join {
 			return runRejoin(ctx, a, yes)
 		}
-		if o.Moment == nil {
-			o.Snapshot = args[0]
+		if err := takeArgument(&o, args); err != nil {
+			return err
 		}
 		o.Selection, o.Command = repeatedCommand(f, o)
 		o, _ = o.AsFirstTried(a.QuietConfig())
@@ -115,7 +117,7 @@ members yourself with the commands that it prints.`,
 		if o.Stdin = a.UI.In; cli.IsStdin(o.Snapshot) && cli.IsTerminal(os.Stdin) {
 			o.Snapshot, o.Stdin = "-", terminalInput{}
 		}
-		return runRestore(ctx, a, o, commandAfterDryRun(f, o), yes, output.Value == "json")
+		return runRestore(ctx, a, o, f, yes, output.Value == "json")
 	}
 	return cmd
 }
@@ -130,7 +132,7 @@ type restoreResult struct {
 }
 
 // runRestore restores the data. After a dry run, it only prints the command for that.
-func runRestore(ctx context.Context, a *cli.App, o restore.Options, command string, yes, asJSON bool) error {
+func runRestore(ctx context.Context, a *cli.App, o restore.Options, flags *pflag.FlagSet, yes, asJSON bool) error {
 	cfg, _, err := a.LoadConfig()
 	if err != nil {
 		return err
@@ -142,7 +144,7 @@ func runRestore(ctx context.Context, a *cli.App, o restore.Options, command stri
 		}
 		return a.BackupStore(ctx, url)
 	}
-	seen, unread := backups.UnreadBeforeRestore(ctx, a, o)
+	demand := backups.DemandOfRestore(ctx, a, o)
 	a.Step("checking the snapshot")
 	r, err := restore.Plan(ctx, cfg, o)
 	if err != nil {
@@ -150,13 +152,23 @@ func runRestore(ctx context.Context, a *cli.App, o restore.Options, command stri
 		if _, missing := os.Stat(o.Snapshot); missing != nil && !cli.IsStdin(o.Snapshot) {
 			warnOfMissingBackup(context.WithoutCancel(ctx), a, cfg, 0)
 		}
-		return seen.WithOtherNodes(err)
+		return demand.WithOtherNodes(err)
 	}
 	defer r.Close()
 	if r.Continues {
 		a.UI.Say("%s", r.DescribeRepeat())
-	} else if unread = previewRestore(ctx, a, cfg, r, o, unread); o.DryRun {
-		return cmp.Or(printDryRun(a.UI, r, command, asJSON), unread)
+	} else {
+		previewRestore(ctx, a, cfg, r, o)
+		words, gap := repeatedWords(flags, o), demand.Lacks(ctx, r.Replayed)
+		if gap != nil {
+			words = acceptingWords(flags, r.Replayed)
+		}
+		if o.DryRun {
+			return cmp.Or(printDryRun(a.UI, r, restoreCommand(words, true), asJSON), gap)
+		}
+		if gap != nil {
+			return backups.Refusal(gap, r.Replayed.Revision, restoreCommand(words, o.OthersStopped))
+		}
 	}
 	if !r.Started {
 		ask := func(ctx context.Context) error { return confirmRestore(ctx, a, o.Snapshot, yes) }

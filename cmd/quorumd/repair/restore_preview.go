@@ -3,35 +3,24 @@ package repair
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
-	"time"
-
-	"github.com/spf13/pflag"
 
 	"github.com/quorumd/quorumd/agent/backup/source"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/daemon"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/model/shell"
 	"github.com/quorumd/quorumd/agent/restore"
 	"github.com/quorumd/quorumd/cmd/quorumd/backups"
 	"github.com/quorumd/quorumd/cmd/quorumd/cli"
 )
 
-// previewRestore says what a restore brings back, and what it loses. It returns unread, together with the parts
-// of the log that the replay could not read.
-func previewRestore(ctx context.Context, a *cli.App, cfg config.Config, r *restore.Restore, o restore.Options, unread error) error {
+// previewRestore says what a restore brings back, and what it loses.
+func previewRestore(ctx context.Context, a *cli.App, cfg config.Config, r *restore.Restore, o restore.Options) {
 	warnOfMissingBackup(ctx, a, cfg, r.Contents.Revision)
 	previewData(ctx, a, &source.Snapshot{Entry: r.Entry, Contents: r.Contents, Backup: r.Backup, Replayed: r.Replayed}, o, r.Verdict)
-	if unread = errors.Join(r.Replayed.Unread.Err(), unread); !o.DryRun { // a dry run fails with it instead
-		backups.WarnOf(a.UI, unread)
-	}
 	a.UI.Say("This node becomes the only member (%s, %s). If there is data in %s, it is archived.", r.Job.Name, r.Job.PeerURL, r.Job.Dirs.Data)
-	return unread
 }
 
 // previewData is the part of the preview that quorumd restore and quorumd kubeadm prepare share.
@@ -101,25 +90,4 @@ func printDryRun(u *cli.UI, r *restore.Restore, command string, asJSON bool) err
 	}
 	_, err := fmt.Fprintf(u.Out, "Nothing was changed. This node can restore revision %d. After you have %s, run here: %s\n", r.Contents.Revision, stop, cli.Clean(command))
 	return err
-}
-
-// commandAfterDryRun returns the command that does what a dry run has tried. It has an absolute time, because a
-// relative one would then select a later moment.
-func commandAfterDryRun(flags *pflag.FlagSet, o restore.Options) string {
-	var words []string
-	if o.Moment == nil {
-		words = append(words, o.Snapshot)
-	}
-	flags.Visit(func(f *pflag.Flag) {
-		switch value := f.Value.String(); {
-		case slices.Contains([]string{"dry-run", "others-stopped", "output", "yes"}, f.Name), value == "false":
-		case f.Name == "time":
-			words = append(words, "--time", o.Moment.Time.UTC().Format(time.RFC3339Nano))
-		case f.Value.Type() == "bool":
-			words = append(words, "--"+f.Name)
-		default:
-			words = append(words, "--"+f.Name, value)
-		}
-	})
-	return shell.Command("quorumd restore", append(words, "--others-stopped")...)
 }

@@ -4,11 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
-
-	"github.com/spf13/pflag"
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/restore"
@@ -36,23 +31,4 @@ func unfinished(ctx context.Context, err error) error {
 		return errors.New("the command was interrupted, and no data is lost: repeat it, or see the next step with: quorumd status")
 	}
 	return fmt.Errorf("%w\nThis step is unfinished. To see how far it has come, and what to do next, run: quorumd status", err)
-}
-
-// repeatedCommand returns how a command names its data, and a line that repeats it in any directory, at any time.
-func repeatedCommand(flags *pflag.FlagSet, o restore.Options) (selection, command string) {
-	if _, missing := os.Stat(o.Snapshot); missing == nil {
-		if abs, err := filepath.Abs(o.Snapshot); err == nil {
-			o.Snapshot = abs
-		}
-	}
-	selection = o.Snapshot
-	for _, name := range []string{"latest", "revision", "time", "cluster"} {
-		if flags.Changed(name) {
-			selection += " --" + name + "=" + flags.Lookup(name).Value.String()
-		}
-	}
-	if command = commandAfterDryRun(flags, o); !o.OthersStopped { // only the operator can confirm that
-		command = strings.TrimSuffix(command, " --others-stopped")
-	}
-	return strings.TrimSpace(selection), command
 }

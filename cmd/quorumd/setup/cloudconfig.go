@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/host/paths"
 	"github.com/quorumd/quorumd/agent/host/smallfile"
 	"github.com/quorumd/quorumd/agent/model/shell"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
@@ -186,7 +187,7 @@ func readOwn(a *cli.App, dir string) (cloudconfig.Own, error) {
 	}
 	file := filepath.Join(dir, cloudconfig.ConfigFile)
 	if _, err := os.Stat(file); err == nil && a.ConfigPath == "" {
-		a.SayClean("Warning: --own does not read %s: to use it, add --config %s", file, shell.Quote(file))
+		a.SayClean("Warning: --own does not read %s: to use it, add --config %s", file, shell.Quote(paths.Whole(file)))
 	}
 	return own, nil
 }
@@ -208,7 +209,7 @@ func finishOwn(a *cli.App, dir string, o cloudconfig.Options) error {
 		return fmt.Errorf("write %s: %w", file, err)
 	}
 	if place := bundle.In(o.OwnURL); strings.HasPrefix(place, "s3:") {
-		a.SayClean("Before a machine boots, upload your part: %s", shell.Command("aws s3 cp", file, place))
+		a.SayClean("Before a machine boots, upload your part: %s", shell.Command("aws s3 cp", paths.Whole(file), place))
 	} else {
 		a.SayClean("Before a machine boots, serve %s at %s", file, place)
 		a.SayClean("That URL is in the user data, and needs no login. If your part has a secret, use s3:// instead.")

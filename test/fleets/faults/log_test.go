@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -200,8 +201,17 @@ func recoverWithLog(w *world) error {
 	if out, err := w.restore(nodes[0], "--dry-run", "--latest"); !errors.As(err, &exit) || exit.ExitCode() != 6 {
 		return fmt.Errorf("a dry run that cannot read all of the log must exit with 6, got %v:\n%s", err, out)
 	}
+	out, err := w.restore(nodes[0], "--latest", "--output", "json")
+	reached := regexp.MustCompile(`run: quorumd restore --revision (\d+)`).FindStringSubmatch(out)
+	if exitCode(err) != 1 || reached == nil {
+		return fmt.Errorf("quorumd restore must refuse the gap, and name a revision, got %v:\n%s", err, out)
+	}
+	get(w.restore(nodes[0], "--dry-run", "--revision", reached[1]))
+	if out, err := w.runRecover(nodes[0]); exitCode(err) != 1 || !strings.Contains(out, "--revision "+reached[1]) {
+		return fmt.Errorf("quorumd recover must refuse the gap, and name revision %s, got %v:\n%s", reached[1], err, out)
+	}
 	w.AllowNewCluster()
-	if out := get(w.runRecover(nodes[0])); !strings.Contains(out, "The stored log adds") {
+	if out := get(w.command(nodes[0], "recover", "--yes", "--revision", reached[1])); !strings.Contains(out, "The stored log adds") {
 		return fmt.Errorf("quorumd recover does not say what the log adds:\n%s", out)
 	}
 	w.revision()

@@ -49,8 +49,8 @@ func wrongDataSpreads(w *world) error {
 	w.exits(5, right, "verify")
 	name := regexp.MustCompile(`snapshots/\S+`).FindString(get(w.quorumd(leader, "backup", "now")))
 	w.exits(5, right, "verify")
-	if list := get(w.command(right, "backup", "list")); regexp.MustCompile(`snapshots/.* marked `).MatchString(list) || !regexp.MustCompile(name+` .* not.compared `).MatchString(list) {
-		return fmt.Errorf("want no mark on a regular backup, and no confirmation of %s:\n%s", name, list)
+	if list := get(w.command(right, "backup", "list")); !regexp.MustCompile(name + ` .* marked `).MatchString(list) {
+		return fmt.Errorf("want a mark on %s:\n%s", name, list)
 	}
 	must(errors.Join(w.hasValue(rightValue, right), w.rejoinBoth(leader, copied)))
 	return w.await("a mark on "+name, func() error {

@@ -32,7 +32,7 @@ func wrongDataSuites() []suite {
 			{name: "a wrong value on a follower", within: within, smooth: true, run: func(w *world) error { return w.repairsAlone(w.intactFollower().ID) }},
 		}},
 		takeoverSuite("a shared store", false), takeoverSuite("local stores", true),
-		rightCopySuite, badDiskSuite, coldDatabaseSuite,
+		rightCopySuite, disputeSuite, badDiskSuite, coldDatabaseSuite,
 		{name: "wrong data, repair on request", waits: true, cfg: copiesFile(), scenarios: []scenario{
 			{name: "a wrong value on the leader, and both followers replaced", within: 2 * within, run: wrongLeaderStays},
 			{name: "a wrong value, and the group scaled in", within: within, run: scaleInKeepsCopy},

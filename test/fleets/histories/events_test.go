@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -150,7 +151,11 @@ func (l *lab) restoreBackup(r *rand.Rand) {
 	for _, h := range hosts[1:] {
 		l.succeed(h, "quorumd restore --stop --yes")
 	}
-	l.succeed(hosts[0], "quorumd restore --others-stopped --yes "+source)
+	p := l.run(hosts[0], "quorumd restore --others-stopped --yes "+source)
+	if _, accept, refused := strings.Cut(p.messages, "all later writes, run: "); refused { // the store lacks the last writes
+		p = l.run(hosts[0], strings.TrimSpace(accept)+" --yes")
+	}
+	l.must(p.failure())
 	for _, h := range hosts[1:] {
 		l.succeed(h, "quorumd restore --join --yes")
 	}
