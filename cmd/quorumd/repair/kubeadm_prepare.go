@@ -50,6 +50,8 @@ To keep the later ones, too, give the data directory of an intact member.`,
 	cmd.Flags().BoolVar(&o.NoChecksum, "no-checksum", false, "the file is a copy of etcd's database (member/snap/db), which has no checksum")
 	cmd.Flags().BoolVar(&o.OtherCluster, "other-cluster", false, "allow a snapshot of another cluster, or one that was made before a restore")
 	cmd.Flags().BoolVar(&o.DropLeases, "drop-leases", false, "remove all leases and their keys, such as the events of Kubernetes")
+	cmd.Flags().BoolVar(&o.KeepLeases, "keep-leases", false, "also bring back the leases that have run out, with their keys")
+	cmd.MarkFlagsMutuallyExclusive("drop-leases", "keep-leases")
 	a.BackupKeyFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if o.Moment, err = moment.Moment(); err != nil {
@@ -91,12 +93,12 @@ func prepareRestore(ctx context.Context, a *cli.App, given *pflag.FlagSet, flags
 	if err != nil {
 		return err
 	}
-	previewData(ctx, a, data, o, verdict)
+	previewData(ctx, a, data, o, verdict.Verdict)
 	if gap != nil {
 		return backups.Refusal(gap, data.Replayed.Revision, shell.Command("quorumd kubeadm prepare", acceptingWords(given, data.Replayed)...))
 	}
 	choice := controlplane.Choice{Path: data.Path, Contents: data.Contents, Cluster: data.Cluster, Above: verdict.Above,
-		Alone: alone, DropLeases: o.DropLeases}
+		Alone: alone, DropLeases: o.DropLeases, Leases: verdict.Leases}
 	p, err := node.Prepare(ctx, choice, flags.Dir, time.Now())
 	if err != nil {
 		return err
