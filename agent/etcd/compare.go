@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,12 +42,24 @@ func (c *Client) Compare(ctx context.Context, list model.MemberList, task model.
 				break
 			}
 		}
-		if result = all.compare(ctx); !all.compactedMeanwhile() {
+		if result = all.compare(ctx, task.Revision); !all.compactedMeanwhile() {
 			break
 		}
 	}
 	result.Cluster = list.Cluster
 	return result
+}
+
+// AgreedHash returns the hash on which the voters of a cluster agree at a revision.
+func (c *Client) AgreedHash(ctx context.Context, cluster model.ClusterID, revision int64) (model.AgreedHash, error) {
+	list, err := c.Members(ctx)
+	if err != nil {
+		return model.AgreedHash{}, err
+	}
+	if list.Cluster != cluster {
+		return model.AgreedHash{}, fmt.Errorf("the members belong to cluster %s", list.Cluster)
+	}
+	return c.Compare(ctx, list, model.CompareData{Revision: revision}).Agreement()
 }
 
 // hasher reads the hash of one voter.
@@ -76,10 +89,10 @@ func (c *Client) newHashers(list model.MemberList) (all hashers) {
 	return all
 }
 
-func (all hashers) compare(ctx context.Context) (result model.Comparison) {
+func (all hashers) compare(ctx context.Context, revision int64) (result model.Comparison) {
 	all.atOnce(func(h *hasher) { h.load(ctx) })
 	all.atOnce(func(h *hasher) { h.First, h.err = h.revision(ctx) })
-	result.Revision = all.commonRevision()
+	result.Revision = cmp.Or(revision, all.commonRevision())
 	for _, h := range all {
 		if h.err == nil {
 			result.Index = max(result.Index, h.status.RaftIndex)

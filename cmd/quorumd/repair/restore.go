@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/model"
@@ -44,11 +45,12 @@ the data directory of a stopped member. A file can be in the formats gzip, zstd,
 tar. The command unpacks it to etcd's data directory or to /var/tmp, or to TMPDIR if that is set.
 
 With backup.log.every, replace SNAPSHOT with --latest to lose only the last seconds, or with
---revision or --time to go back to any moment. If the store cannot restore exactly that moment,
-the command refuses before it stops etcd.
+--revision or --time to go back to any moment. If the data is known to lack writes of that moment,
+the command refuses before it stops anything, and names the revision that it can reach.
+To begin the replay with a marked backup, such as a disputed copy, also give its name.
 
-Keys with leases return, too, such as the locks of other programs. The command lists them
-before it asks. --drop-leases removes them and all leases, as if they had expired.
+A lease that has run out since does not return, and neither do its keys, such as the lock of
+another program. The command lists the keys with leases before it asks.
 
 Nothing is deleted. The old data stays next to the new data, in a directory whose name ends
 in .archive. If a command is interrupted, run it again to continue. 'quorumd status' names
@@ -62,7 +64,7 @@ members yourself with the commands that it prints.`,
   quorumd restore snapshots/cdf818194e3a8c32/00000000000000081239-k3j5l2ab
   quorumd restore s3://my-bucket/old/snapshot.db.gz --yes --output json
   quorumd restore --latest
-  quorumd restore --time 10m --drop-leases --dry-run
+  quorumd restore --time 10m --dry-run
   quorumd restore --revision 1819 --others-stopped
   quorumd restore --stop
   quorumd restore --join`,
@@ -76,6 +78,8 @@ members yourself with the commands that it prints.`,
 	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&o.DryRun, "dry-run", false, "check the data and this node, and change nothing; etcd can keep running")
 	f.BoolVar(&o.DropLeases, "drop-leases", false, "remove all leases and their keys, such as the locks of other programs")
+	f.BoolVar(&o.KeepLeases, "keep-leases", false, "also bring back the leases that have run out, with their keys")
+	cmd.MarkFlagsMutuallyExclusive("drop-leases", "keep-leases")
 	f.BoolVar(&o.OtherCluster, "other-cluster", false, "allow a snapshot of another cluster, or one that was made before a restore or a recovery")
 	f.BoolVar(&o.OthersStopped, "others-stopped", false, "the other nodes with old data are stopped, and do not start again on their own")
 	f.BoolVar(&o.NoChecksum, "no-checksum", false, "the file is a copy of etcd's database (member/snap/db), which has no checksum")
@@ -94,20 +98,20 @@ members yourself with the commands that it prints.`,
 		if o.Moment, err = moment.Parse(); err != nil {
 			return err
 		}
-		if o.Moment != nil && (join || len(args) == 1) {
-			return cli.UsageError{Err: errors.New("--revision, --time and --latest choose the snapshot themselves, so remove the snapshot or --join")}
+		if o.Moment != nil && join {
+			return cli.UsageError{Err: errors.New("--revision, --time and --latest are for the node that restores the data, so remove them or --join")}
 		}
 		if o.Moment == nil && join == (len(args) == 1) {
 			return cli.UsageError{Err: errors.New("either a snapshot or --join is required, for example quorumd restore snapshot.db")}
 		}
-		if join && (o.DryRun || o.DropLeases) {
-			return cli.UsageError{Err: errors.New("--dry-run and --drop-leases are for the node that restores the data, so remove them or --join")}
+		if join && (o.DryRun || o.DropLeases || o.KeepLeases) {
+			return cli.UsageError{Err: errors.New("--dry-run and the flags for leases are for the node that restores the data, so remove them or --join")}
 		}
 		if join {
 			return runRejoin(ctx, a, yes)
 		}
-		if o.Moment == nil {
-			o.Snapshot = args[0]
+		if err := takeArgument(&o, args); err != nil {
+			return err
 		}
 		o.Selection, o.Command = repeatedCommand(f, o)
 		o, _ = o.AsFirstTried(a.QuietConfig())
@@ -115,7 +119,7 @@ members yourself with the commands that it prints.`,
 		if o.Stdin = a.UI.In; cli.IsStdin(o.Snapshot) && cli.IsTerminal(os.Stdin) {
 			o.Snapshot, o.Stdin = "-", terminalInput{}
 		}
-		return runRestore(ctx, a, o, commandAfterDryRun(f, o), yes, output.Value == "json")
+		return runRestore(ctx, a, o, f, yes, output.Value == "json")
 	}
 	return cmd
 }
@@ -130,7 +134,7 @@ type restoreResult struct {
 }
 
 // runRestore restores the data. After a dry run, it only prints the command for that.
-func runRestore(ctx context.Context, a *cli.App, o restore.Options, command string, yes, asJSON bool) error {
+func runRestore(ctx context.Context, a *cli.App, o restore.Options, flags *pflag.FlagSet, yes, asJSON bool) error {
 	cfg, _, err := a.LoadConfig()
 	if err != nil {
 		return err
@@ -142,7 +146,7 @@ func runRestore(ctx context.Context, a *cli.App, o restore.Options, command stri
 		}
 		return a.BackupStore(ctx, url)
 	}
-	seen, unread := backups.UnreadBeforeRestore(ctx, a, o)
+	demand := backups.DemandOfRestore(ctx, a, o)
 	a.Step("checking the snapshot")
 	r, err := restore.Plan(ctx, cfg, o)
 	if err != nil {
@@ -150,13 +154,23 @@ func runRestore(ctx context.Context, a *cli.App, o restore.Options, command stri
 		if _, missing := os.Stat(o.Snapshot); missing != nil && !cli.IsStdin(o.Snapshot) {
 			warnOfMissingBackup(context.WithoutCancel(ctx), a, cfg, 0)
 		}
-		return seen.WithOtherNodes(err)
+		return demand.WithOtherNodes(err)
 	}
 	defer r.Close()
 	if r.Continues {
 		a.UI.Say("%s", r.DescribeRepeat())
-	} else if unread = previewRestore(ctx, a, cfg, r, o, unread); o.DryRun {
-		return cmp.Or(printDryRun(a.UI, r, command, asJSON), unread)
+	} else {
+		previewRestore(ctx, a, cfg, r, o)
+		words, gap := repeatedWords(flags, o), demand.Lacks(ctx, r.Replayed)
+		if gap != nil {
+			words = acceptingWords(flags, r.Replayed)
+		}
+		if o.DryRun {
+			return cmp.Or(printDryRun(a.UI, r, restoreCommand(words, true), asJSON), gap)
+		}
+		if gap != nil {
+			return backups.Refusal(gap, r.Replayed.Revision, restoreCommand(words, o.OthersStopped))
+		}
 	}
 	if !r.Started {
 		ask := func(ctx context.Context) error { return confirmRestore(ctx, a, o.Snapshot, yes) }

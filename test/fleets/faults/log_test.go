@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -183,6 +184,7 @@ func restoreLatest(w *world) error {
 
 // recoverWithLog needs the writes up to a damaged segment, and a report that says where the data ends.
 func recoverWithLog(w *world) error {
+	holderDies := w.holdLocks()
 	w.awaitStoredLog()
 	must(w.awaitWrites(w.writer.Acked() + 20))
 	saved, old := w.writtenKeys(), w.clusterID()
@@ -191,6 +193,7 @@ func recoverWithLog(w *world) error {
 	w.awaitStoredLog()
 	w.writer.Stop()
 	nodes := w.loseAll()
+	holderDies()
 	// A segment without a mark can follow the last mark. No recovery needs that one.
 	end := get(w.store().LogAfter(w.ctx, w.newestBackup(old))).Mark
 	for _, segment := range get(filepath.Glob(w.storePath(fmt.Sprintf("log/%s/*/*/*/%020d-*.zst", old, end.Index)))) {
@@ -200,14 +203,23 @@ func recoverWithLog(w *world) error {
 	if out, err := w.restore(nodes[0], "--dry-run", "--latest"); !errors.As(err, &exit) || exit.ExitCode() != 6 {
 		return fmt.Errorf("a dry run that cannot read all of the log must exit with 6, got %v:\n%s", err, out)
 	}
+	out, err := w.restore(nodes[0], "--latest", "--output", "json")
+	reached := regexp.MustCompile(`run: quorumd restore --revision (\d+)`).FindStringSubmatch(out)
+	if exitCode(err) != 1 || reached == nil {
+		return fmt.Errorf("quorumd restore must refuse the gap, and name a revision, got %v:\n%s", err, out)
+	}
+	get(w.restore(nodes[0], "--dry-run", "--revision", reached[1]))
+	if out, err := w.runRecover(nodes[0]); exitCode(err) != 1 || !strings.Contains(out, "--revision "+reached[1]) {
+		return fmt.Errorf("quorumd recover must refuse the gap, and name revision %s, got %v:\n%s", reached[1], err, out)
+	}
 	w.AllowNewCluster()
-	if out := get(w.runRecover(nodes[0])); !strings.Contains(out, "The stored log adds") {
+	if out := get(w.command(nodes[0], "recover", "--yes", "--revision", reached[1])); !strings.Contains(out, "The stored log adds") {
 		return fmt.Errorf("quorumd recover does not say what the log adds:\n%s", out)
 	}
 	w.revision()
 	must(errors.Join(w.hasKeys(saved), w.awaitLog(nodes[0], 0, "not all of the stored log can be used")))
 	w.startWriter()
-	must(w.awaitSuccessor(old))
+	must(errors.Join(w.awaitSuccessor(old), w.hasOnlyLongLock()))
 	if out, _ := w.command(nodes[0], "status"); !strings.Contains(out, "of its log, up to revision") || strings.Contains(out, end.String()) {
 		return fmt.Errorf("quorumd status must name a point of the log before %s:\n%s", end, out)
 	}
