@@ -21,7 +21,7 @@ var disputeSuite = suite{name: "all nodes lost in a dispute", waits: true, cfg: 
 
 // dispute changes a value on the node that makes the backups, while no member is a witness. That node then makes a
 // backup, and the clients write more. It returns the copies, one of them with the right value, and all written keys.
-func (w *world) dispute(whileStopped func()) (copies map[string]string, right string, keys []string) {
+func (w *world) dispute(whileStopped func()) (copies map[string]string, right string, keys map[string]int64) {
 	wrong := w.awaitStoredLog()
 	w.withoutAgents(func() {
 		w.changeValue(wrong, wrongValue)
