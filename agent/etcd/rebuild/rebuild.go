@@ -301,7 +301,7 @@ func (j Job) finishDatabase(ctx context.Context, path string, leases Leases, rep
 		return err
 	}
 	if len(leases.Ended) > 0 {
-		report(fmt.Sprintf("leaving out %d keys whose leases have ended, such as %.100q", len(leases.Ended), leases.Ended[0]))
+		report(fmt.Sprintf("leaving out the keys whose leases have ended, such as %.100q (%d in all)", leases.Ended[0], len(leases.Ended)))
 	}
 	if err := leases.end(ctx, be); err != nil {
 		return err

@@ -7,7 +7,7 @@ const maxLeaseGroups = 10
 
 // ListLeases says what happens to the keys with leases, which must be sorted. dropAll is the operator's decision.
 func (v *Verdict) ListLeases(kept, ended []string, dropAll bool) {
-	v.listKeys("These keys return with their leases, which can still be alive. To drop them, add --drop-leases:", kept)
+	v.listKeys("These keys return with their leases, each for its whole TTL. To drop them, add --drop-leases:", kept)
 	if dropAll {
 		v.listKeys("All leases are dropped, with these keys:", ended)
 	} else {

@@ -49,11 +49,12 @@ To keep the later ones, too, give the data directory of an intact member.`,
 	cmd.Flags().BoolVar(&alone, "alone", false, "make this node the only member, because the others are lost")
 	cmd.Flags().BoolVar(&o.NoChecksum, "no-checksum", false, "the file is a copy of etcd's database (member/snap/db), which has no checksum")
 	cmd.Flags().BoolVar(&o.OtherCluster, "other-cluster", false, "allow a snapshot of another cluster, or one that was made before a restore")
-	cmd.Flags().BoolVar(&o.DropLeases, "drop-leases", false, "remove all leases and their keys, such as the events of Kubernetes")
-	cmd.Flags().BoolVar(&o.KeepLeases, "keep-leases", false, "also bring back the leases that have run out, with their keys")
-	cmd.MarkFlagsMutuallyExclusive("drop-leases", "keep-leases")
+	addLeaseFlags(cmd, &o)
 	a.BackupKeyFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if err := checkLeaseFlags(o); err != nil {
+			return err
+		}
 		if o.Moment, err = moment.Moment(); err != nil {
 			return err
 		}

@@ -77,9 +77,7 @@ members yourself with the commands that it prints.`,
 	f.BoolVar(&cancelStop, "cancel", false, "undo --stop, as long as no node has restored the data")
 	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&o.DryRun, "dry-run", false, "check the data and this node, and change nothing; etcd can keep running")
-	f.BoolVar(&o.DropLeases, "drop-leases", false, "remove all leases and their keys, such as the locks of other programs")
-	f.BoolVar(&o.KeepLeases, "keep-leases", false, "also bring back the leases that have run out, with their keys")
-	cmd.MarkFlagsMutuallyExclusive("drop-leases", "keep-leases")
+	addLeaseFlags(cmd, &o)
 	f.BoolVar(&o.OtherCluster, "other-cluster", false, "allow a snapshot of another cluster, or one that was made before a restore or a recovery")
 	f.BoolVar(&o.OthersStopped, "others-stopped", false, "the other nodes with old data are stopped, and do not start again on their own")
 	f.BoolVar(&o.NoChecksum, "no-checksum", false, "the file is a copy of etcd's database (member/snap/db), which has no checksum")
@@ -90,6 +88,9 @@ members yourself with the commands that it prints.`,
 	f.DurationVar(&timeout, "timeout", 10*time.Minute, "maximum time until etcd serves, including the download")
 	a.BackupKeyFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if err := checkLeaseFlags(o); err != nil {
+			return err
+		}
 		ctx, cancel := context.WithTimeoutCause(cmd.Context(), timeout, fmt.Errorf("timed out after %s: to allow more time, use --timeout", timeout))
 		defer cancel()
 		if stop || cancelStop {
