@@ -21,7 +21,7 @@ func (n *node) testRestores(ctx context.Context, self model.Self, p parts) {
 		if err != nil {
 			return t, err
 		}
-		t.Replayer = source.ReplayerFor(store, a.Dirs.Reserve(ctx))
+		t.Replayer = source.ReplayerFor(store, store.Guard(ctx))
 		t.Replayer.Rate = n.cfg.Backup.Rate
 		if n.cfg.Policy().Verify.Every != 0 { // otherwise the operator wants no regular hash
 			t.Hash = func(ctx context.Context, cluster model.ClusterID, revision int64) (model.AgreedHash, error) {
