@@ -73,7 +73,7 @@ func (d *Daily) Run(ctx context.Context) {
 			d.Agent.Tested(last)
 		}
 		if isDue() {
-			last = d.Once(ctx, cluster, last)
+			last = d.Once(linux.InBackground(ctx), cluster, last)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func (d *Daily) Once(ctx context.Context, cluster model.ClusterID, last *model.R
 			}
 		}
 	}()
-	r := d.twice(linux.InBackground(running), cluster)
+	r := d.twice(running, cluster)
 	if running.Err() != nil {
 		return last
 	}
