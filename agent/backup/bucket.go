@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,14 +40,16 @@ func (b *bucket) children(ctx context.Context, dir string) ([]file, error) {
 }
 
 func (b *bucket) listUpTo(ctx context.Context, prefix string, delimiter *string) ([]file, error) {
-	var out []file
+	var pages [][]file
 	err := b.pages(ctx, &s3.ListObjectsV2Input{Bucket: &b.name, Prefix: aws.String(b.key(prefix)), Delimiter: delimiter}, func(page []file) bool {
-		out = append(out, page...)
+		pages = append(pages, page)
 		return true
 	})
 	if err != nil {
 		return nil, err
 	}
+	out := slices.Concat(pages...)
+	slices.SortFunc(out, byName)
 	return out, nil
 }
 
@@ -62,9 +65,10 @@ func (b *bucket) pages(ctx context.Context, in *s3.ListObjectsV2Input, visit fun
 		if page.Name == nil && page.IsTruncated == nil {
 			return fmt.Errorf("s3://%s: invalid list: the response is not a list of objects", b.name)
 		}
-		var files []file
+		files := make([]file, 0, len(page.Contents))
 		for _, o := range page.Contents {
-			files = append(files, file{name: strings.TrimPrefix(aws.ToString(o.Key), b.key("")), changed: aws.ToTime(o.LastModified)})
+			files = append(files, file{name: strings.Clone(strings.TrimPrefix(aws.ToString(o.Key), b.key(""))), changed: aws.ToTime(o.LastModified), size: aws.ToInt64(o.Size),
+				archived: o.StorageClass == types.ObjectStorageClassGlacier || o.StorageClass == types.ObjectStorageClassDeepArchive})
 		}
 		for _, dir := range page.CommonPrefixes {
 			files = append(files, file{name: strings.TrimPrefix(aws.ToString(dir.Prefix), b.key(""))})
@@ -115,6 +119,10 @@ func (o *object) nextPart() error {
 	b := o.bucket
 	out, err := send(o.ctx, b, permitGet, o.key, b.s3.GetObject,
 		&s3.GetObjectInput{Bucket: &b.name, Key: &o.key, Range: aws.String(fmt.Sprintf("bytes=%d-%d", o.at, o.at+partSize-1))})
+	if refused := new(refusal); errors.As(err, &refused) && refused.code == "InvalidRange" && o.at == 0 {
+		o.size = 0 // an empty object has no first byte
+		return nil
+	}
 	if err != nil {
 		return err
 	}

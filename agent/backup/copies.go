@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
 )
@@ -18,14 +20,15 @@ func (s *Store) UploadCopy(ctx context.Context, r io.Reader, info Snapshot) (Sna
 // Copies returns the snapshots from UploadCopy, the newest first. For cluster 0, it returns those of all clusters.
 // If some descriptions cannot be read, it returns the other snapshots, and an error.
 func (s *Store) Copies(ctx context.Context, cluster model.ClusterID) (copies []Snapshot, unread error) {
-	dir := finalDir
-	if cluster != 0 {
-		dir += cluster.String() + "/"
-	}
-	found, err := s.files.list(ctx, dir)
+	found, err := s.files.list(ctx, below(finalDir, cluster))
 	if err != nil {
 		return nil, fmt.Errorf("list snapshots: %w", err)
 	}
+	return s.copiesAmong(ctx, found)
+}
+
+func (s *Store) copiesAmong(ctx context.Context, found []file) (copies []Snapshot, unread error) {
+	found = slices.DeleteFunc(slices.Clone(found), func(f file) bool { return !strings.HasPrefix(f.name, finalDir) })
 	for _, name := range completeSnapshots(found, true) {
 		switch one, err := s.description(ctx, name); {
 		case err != nil && !isUnusable(err):

@@ -9,6 +9,7 @@
 //	snapshots/<cluster id>/<revision>-<random>.json   its description, written last
 //	snapshots/<cluster id>/<revision>-<random>.confirmed
 //	                                                  a later comparison has confirmed its data
+//	snapshots/<cluster id>/<revision>-<random>.failed a test could not restore it
 //	final/<cluster id>/...                            the last snapshots of nodes whose
 //	                                                  data ends with their instance, and disputed copies
 //	final/<cluster id>/break-<number>.json            the data went back; names the files from before
@@ -21,6 +22,7 @@
 //	successors/<cluster id>                           after the loss of this cluster: the new
 //	                                                  cluster that continues with its data
 //	log/<cluster id>/<range>/...                      segments of etcd's log, see log_segment.go
+//	restore-tests/<cluster name>.json                 the result of the last test of a restore
 //	store-id                                          only on the disk of a node, see [Store.ID]
 //
 // The buckets of earlier releases have a lifecycle rule that deletes old files in snapshots/, but
@@ -30,7 +32,7 @@
 // never overwrites a snapshot. It replaces a description only if etcd runs again after the final
 // snapshot, or to change its [Mark]. Only [Store.Prune] deletes snapshots, and in final/ only for a [PlainPlan].
 //
-// In a directory on etcd's disk, snapshots and segments stop at etcd's reserve (room.go).
+// In a directory on a local disk, snapshots and segments stop at a reserve (room.go).
 //
 // # S3
 //

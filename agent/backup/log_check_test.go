@@ -42,11 +42,18 @@ func (n *namesOnly) sorted(ctx context.Context, dir, after string, expected batc
 		if expected--; expected < 0 {
 			n.requests, expected = n.requests+1, many-1
 		}
-		if n.found++; !strings.HasPrefix(name, dir) || !visit(file{name: name}) {
+		if n.found++; !strings.HasPrefix(name, dir) || !visit(file{name: name, size: 1}) {
 			break
 		}
 	}
 	return nil
+}
+
+func (n *namesOnly) list(ctx context.Context, prefix string) ([]file, error) {
+	if strings.HasPrefix(prefix, regularDir) {
+		n.requests++
+	}
+	return n.storage.list(ctx, prefix)
 }
 
 func (n *namesOnly) open(ctx context.Context, name string) (io.ReadCloser, error) {
@@ -63,6 +70,7 @@ func weekOfLog(t *testing.T, entries uint64, deleted int) (*Store, *namesOnly) {
 	for i := uint64(week - deleted); i < 2*week; i++ {
 		last := model.LogPoint{Index: (i + 1) * entries, Revision: 1, Time: logBegan}
 		files.names = append(files.names, Segment{First: i*entries + 1, Last: last, Sum: "0"}.pathIn(r.dir()))
+		s.sizes.set(files.names[len(files.names)-1], 1)
 	}
 	base := snapshotOf(1, 1, 10)
 	base.about.Index = (2*week - 90) * entries
@@ -97,8 +105,8 @@ func TestWeekOfLog(t *testing.T) {
 func TestEmptiedLog(t *testing.T) {
 	s, files := weekOfLog(t, 1000, 0)
 	files.deleted = len(files.names)
-	if all := rangesOf(t, s, 1); len(all) > 0 || files.requests > 6 {
-		t.Errorf("got the ranges %+v with %d requests, want none with at most 6", all, files.requests)
+	if all := rangesOf(t, s, 1); len(all) > 0 || files.requests > 7 {
+		t.Errorf("got the ranges %+v with %d requests, want none with at most 7", all, files.requests)
 	}
 }
 

@@ -30,6 +30,11 @@ type Replayer struct {
 	Guard reserve.Guard
 	// Report is called at the beginning of each long step.
 	Report func(step string)
+	// Rate limits the unpacked bytes of snapshots and entries in a second, unless it is 0.
+	Rate int64
+
+	// Base is the only snapshot with which a replay begins, if an operator has chosen one. It can be marked.
+	Base backup.Snapshot
 
 	// passed is called for each entry before a replay gets it. It can be nil.
 	passed func(logentry.Entry)
@@ -109,6 +114,12 @@ func (p Replayer) lacks(ctx context.Context, b backup.Snapshot, r backup.LogRang
 // mark, because they can be of a cluster that was created again with the same id.
 func (p Replayer) bases(ctx context.Context, r backup.LogRange, upTo int64) iter.Seq2[backup.Snapshot, error] {
 	return func(yield func(backup.Snapshot, error) bool) {
+		if p.Base.Name != "" {
+			if p.Base.Term == 0 { // a stopped member can have entries that were never committed
+				yield(p.Base, nil)
+			}
+			return
+		}
 		for b, err := range p.Store.Bases(ctx, r, upTo, true) {
 			if !b.Time.After(r.Mark.Time) && !yield(b, err) {
 				return
@@ -157,10 +168,6 @@ func (p Replayer) from(ctx context.Context, r backup.LogRange, b backup.Snapshot
 	late := &lateReads{last: b.Time}
 	p.passed = late.add
 	done, err := p.forward(ctx, r, b, f, out)
-	// The entries that cannot be used can change leases or users before the next revision.
-	if endsInRevision := f.Revision != 0 && done.Stopped != "" && !done.Complete; err == nil && endsInRevision {
-		err = Short{done.Confirmed, done.Stopped}
-	}
 	if err == nil && done.Saved.Index != 0 && done.Later != 0 {
 		// An entry shows only afterwards whether it makes a revision. So the last state of a revision can
 		// need a second replay.
@@ -204,6 +211,7 @@ func (p Replayer) forward(ctx context.Context, r backup.LogRange, b backup.Snaps
 	f.Base, f.Taken = Path(base), b.Time
 	err = p.Guard.Watch(ctx, dirs, func(ctx context.Context) (err error) {
 		done, err = f.RunChild(ctx, func(yield func(logentry.Entry) bool) {
+			yield = p.pacedEntries(ctx, yield)
 			unread = p.Store.ReadLog(ctx, r, c.Applied+1, func(e logentry.Entry) bool {
 				if p.passed != nil {
 					p.passed(e)
@@ -213,7 +221,7 @@ func (p Replayer) forward(ctx context.Context, r backup.LogRange, b backup.Snaps
 		})
 		return err
 	})
-	if done.Complete && backup.LacksKey(unread) { // the reads run ahead of the replay
+	if done.Complete && !errors.Is(unread, backup.ErrLogDamaged) { // the reads run ahead of the replay
 		unread = nil
 	}
 	if errors.Is(unread, backup.ErrLogDamaged) {
@@ -227,7 +235,7 @@ func (p Replayer) download(ctx context.Context, b backup.Snapshot) (f *os.File, 
 	if f, err = p.Temp(b.Size); err != nil {
 		return nil, c, err
 	}
-	if err = p.Store.Download(ctx, b, p.Guard.Limit(f, filepath.Dir(f.Name()))); err == nil {
+	if err = p.Store.Download(ctx, b, p.paced(ctx, p.Guard.Limit(f, filepath.Dir(f.Name())))); err == nil {
 		c, err = rebuild.Describe(ctx, Path(f), true) // Download has checked the checksum
 	}
 	if err != nil {

@@ -33,6 +33,8 @@ type Backups struct {
 	Log     *slog.Logger
 
 	turn            turn
+	checkedBase     atomic.Pointer[checkedBase] // nil before the first check of the log
+	renewals        renewals
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
 	newestKeys      atomic.Pointer[[]string]  // the recipients of the newest snapshot that this agent has seen, or nil
 	newestKeysRead  time.Time                 // see rereadNewestKeys
@@ -59,6 +61,8 @@ func (b *Backups) Backup(ctx context.Context, task model.Backup) (backuprules.La
 		b.rescued.Store(true)
 		return lastBackup(b.uploadRunning(ctx, backuprules.LastData, func(int64, int64) {}))
 	}
+	ctx, end := backup.AsJob(ctx)
+	defer end()
 	v := b.Agent.View()
 	db, err := b.Client.Database(ctx, v.MemberURL())
 	if err != nil {
@@ -72,8 +76,12 @@ func (b *Backups) Backup(ctx context.Context, task model.Backup) (backuprules.La
 }
 
 func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (backuprules.LastBackup, error) {
-	found := b.Agent.Findings()
+	found, named := b.Agent.Findings(), b.Agent.View().NamedBackup
 	latest, err := b.Store.Latest(ctx, db.Cluster, found)
+	if b.reportLoss(ctx, db.Cluster, named, latest.Good) && b.renewals.allow(db.Cluster) {
+		s, err := b.renew(ctx, db.Cluster, db.Size)
+		return countedBackup(s, backup.Snapshot{}), err
+	}
 	if err != nil {
 		s, err := b.uploadDespite(ctx, db.Size, err)
 		return countedBackup(s, backup.Snapshot{}), err
@@ -94,7 +102,7 @@ func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (backuprule
 			users = b.users(ctx)
 		}
 		otherKeys := b.hasOtherKeys(ctx, previous)
-		unchanged := !otherKeys && previous.ForRules().Unchanged(db.Revision, users)
+		unchanged := !otherKeys && previous.Flaw == "" && previous.ForRules().Unchanged(db.Revision, users)
 		// A new key restores nothing until it has a snapshot. Plain text can wait for the interval.
 		if hasNewKey := otherKeys && b.Store.Keys().Encrypts(); !hasNewKey && !backuprules.IsDue(previous.Time, unchanged, time.Now(), b.Every) {
 			last := countedBackup(previous, latest.Good)
@@ -110,13 +118,15 @@ func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (backuprule
 }
 
 // countedBackup returns what the agent reports if s is the newest backup. A marked one is restored only on request,
-// so good counts instead.
-func countedBackup(s, good backup.Snapshot) backuprules.LastBackup {
+// so good counts instead. One with a flaw never counts.
+func countedBackup(s, good backup.Snapshot) (last backuprules.LastBackup) {
 	if !s.Marked() {
 		good = s
 	}
-	last, _ := lastBackup(good, nil)
-	if s.Marked() {
+	if good.Flaw == "" {
+		last, _ = lastBackup(good, nil)
+	}
+	if s.Marked() || s.Flaw != "" {
 		last.Cluster, last.MarkedAt = s.Cluster, s.Time
 	}
 	return last
@@ -194,7 +204,17 @@ func (b *Backups) endUploads(why error) {
 // and with the approximate size of the whole snapshot. It returns a [WrongDataError] if a majority has
 // other data than this node's member.
 func (b *Backups) Upload(ctx context.Context, progress func(sent, total int64)) (backup.Snapshot, error) {
-	return b.uploadRunning(ctx, backuprules.NextPurpose(b.rescued.Load(), b.Agent.View().Record.Terminating != nil), progress)
+	return b.UploadFor(ctx, backuprules.Regular, progress)
+}
+
+// UploadFor is like Upload, for a regular snapshot or for that of an operator.
+func (b *Backups) UploadFor(ctx context.Context, why backuprules.Purpose, progress func(sent, total int64)) (backup.Snapshot, error) {
+	if backuprules.NextPurpose(b.rescued.Load(), b.Agent.View().Record.Terminating != nil) == backuprules.LastData {
+		why = backuprules.LastData
+	}
+	ctx, end := backup.AsJob(ctx)
+	defer end()
+	return b.uploadRunning(ctx, why, progress)
 }
 
 // uploadRunning is like Upload, for any purpose.
@@ -237,7 +257,7 @@ func (b *Backups) uploadRunning(ctx context.Context, why backuprules.Purpose, pr
 	}
 	_ = b.RecordOwnCluster(ctx, db.Cluster) // a backup without the record is better than none
 	s := backup.Snapshot{Cluster: db.Cluster, Member: db.Member, Revision: db.Revision, Users: users, Index: db.Applied, Time: began, Etcd: db.Version, Voters: model.VotersOf(v.Members.Value)}
-	s.HistoryChecked = checked
+	s.HistoryChecked, s.Manual = checked, why == backuprules.Manual
 	s = s.Suspected(found, db.CorruptAlarm)
 	s, err = b.send(ctx, member, s, rate, upload, func(sent int64) { progress(sent, db.Size) })
 	if err != nil {
@@ -257,7 +277,7 @@ func (b *Backups) send(ctx context.Context, member string, info backup.Snapshot,
 		counted := io.TeeReader(r, writerFunc(func(p []byte) (int, error) {
 			sent += int64(len(p))
 			progress(sent)
-			return len(p), pace(ctx, info.Time, sent, rate)
+			return len(p), sleep.Pace(ctx, info.Time, sent, rate)
 		}))
 		s, err = upload(ctx, counted, info)
 		return err
@@ -274,22 +294,6 @@ func (b *Backups) publish(ctx context.Context, s backup.Snapshot) error {
 		b.newestKeys.Store(&s.Recipients)
 	}
 	b.Log.Info("uploaded backup", "backup", s.Name, "bytes", s.Size, "final", s.Final, "data", s.Standing(), "seconds", time.Since(s.Time).Seconds())
-	return nil
-}
-
-// pace waits if a backup has sent more bytes per second than rate, unless that is 0. Without this
-// limit, the backup would use so much CPU time and network that clients wait longer for their writes.
-func pace(ctx context.Context, began time.Time, sent, rate int64) error {
-	if rate == 0 {
-		return nil
-	}
-	early := time.Until(began.Add(time.Duration(float64(sent) / float64(rate) * float64(time.Second))))
-	if early < 10*time.Millisecond {
-		return nil // do not wait after each small part
-	}
-	if !sleep.For(ctx, early) {
-		return context.Cause(ctx)
-	}
 	return nil
 }
 

@@ -46,8 +46,7 @@ type LogUploader struct {
 	// CheckEvery is the interval between two checks of the store. Default: backuprules.CheckEvery.
 	CheckEvery time.Duration
 
-	gap      backuprules.Gap
-	renewals backuprules.Renewals
+	gap backuprules.Gap
 	// times has the notes for the task that ends with taskEnded. They outlast its attempts.
 	times     *logTimes
 	taskEnded <-chan struct{}
@@ -69,6 +68,8 @@ func (l *LogUploader) UploadLog(ctx context.Context, current func(model.ClusterI
 
 // attempt uploads until an error. lost is why the last attempt has ended, or zero.
 func (l *LogUploader) attempt(ctx context.Context, lost lostError, current func(model.ClusterID, time.Time)) error {
+	ctx, endJob := backup.AsJob(ctx)
+	defer endJob()
 	v := l.Agent.View()
 	db, err := l.Client.Database(ctx, v.MemberURL())
 	if err != nil {
@@ -82,7 +83,7 @@ func (l *LogUploader) attempt(ctx context.Context, lost lostError, current func(
 		return err
 	}
 	upload := func(r backup.LogRange) error {
-		return (&logUpload{LogUploader: l, url: v.MemberURL(), db: db, applied: db.Applied, current: current}).run(ctx, r)
+		return (&logUpload{LogUploader: l, url: v.MemberURL(), db: db, applied: db.Applied, current: current, endJob: endJob}).run(ctx, r)
 	}
 	cause := backuprules.AtStart(r.ForRules(), time.Now())
 	if lost.in.Cluster == db.Cluster && !r.Follows(lost.in) {
@@ -142,6 +143,7 @@ type logUpload struct {
 	url     string
 	db      etcd.Database
 	current func(model.ClusterID, time.Time)
+	endJob  func() // ends the job that begins the uploads
 
 	follower *rebuild.Follower
 	writer   *backup.LogWriter
@@ -185,8 +187,9 @@ func (u *logUpload) run(ctx context.Context, r backup.LogRange) (err error) {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		check := u.Store.CheckLog(r)
+		check.Disputed = func() bool { return u.Agent.Findings().Of(u.db.Member).State == model.DataDisputed }
 		restorable, err := u.ensureBase(ctx, check, r.End.Last)
-		if err != nil {
+		if u.endJob(); err != nil {
 			return err
 		}
 		if u.restorable.Store(restorable); restorable {
@@ -342,10 +345,10 @@ func (u *logUpload) flush(ctx context.Context) error {
 	return nil
 }
 
-// checkData returns an error if the member's data differs.
+// checkData returns an error if the member's data is wrong.
 func (u *logUpload) checkData() error {
 	if !backuprules.UploadsLog(u.Agent.Findings().Of(u.db.Member).State) {
-		return errors.New("the data of the node's member differs from that of another member, so it uploads no log")
+		return errors.New("the data of the node's member differs from that of the majority, so it uploads no log")
 	}
 	return nil
 }

@@ -27,18 +27,16 @@ func (u *logUpload) ensureBase(ctx context.Context, check *backup.LogCheck, end 
 	if err == nil && stock.Restorable() || ctx.Err() != nil {
 		return err == nil, err
 	}
-	if !u.renewals.Allow(u.db.Cluster, time.Now()) {
+	if !u.renewals.allow(u.db.Cluster) {
 		return false, err
 	}
 	// A description that cannot be read must not prevent the uploads, so ignore that error.
-	u.recorded.Store(0) // the store can also lack the record of the cluster
-	b, err := u.uploadInTurn(ctx, u.db.Size)
+	b, err := u.renew(ctx, u.db.Cluster, u.db.Size)
 	if err != nil {
 		return false, err
 	}
-	u.renewals = u.renewals.Stored(u.db.Cluster, time.Now())
 	u.Report(ctx, b)
-	if b.Marked() {
+	if !check.Accepts(b) {
 		return false, fmt.Errorf("the log needs a snapshot, but %s is marked", b.Name)
 	}
 	return true, nil
@@ -74,7 +72,7 @@ func (u *logUpload) watch(ctx context.Context, r backup.LogRange, check *backup.
 			continue
 		}
 		u.Agent.LogChecked(model.LogCheck{Lost: model.LostFiles{Cluster: u.db.Cluster, What: stock.Lacks(), Newest: !stock.Restorable()}})
-		if u.renewals.Allow(u.db.Cluster, time.Now()) || u.isReplaced(ctx, r) {
+		if u.renewals.allow(u.db.Cluster) || u.isReplaced(ctx, r) {
 			return lostError{r, stock.Lacks()}
 		}
 	}
@@ -85,7 +83,9 @@ func (u *logUpload) checkNewest(ctx context.Context, check *backup.LogCheck, end
 	ctx, cancel := context.WithTimeout(ctx, logStoreTimeout)
 	defer cancel()
 	u.Agent.LogChecked(model.LogCheck{}) // a check begins, and has no finding yet
-	return check.Newest(ctx, end)
+	stock, err := check.Newest(ctx, end)
+	u.checkedBase.Store(&checkedBase{stock.Base, time.Now()})
+	return stock, err
 }
 
 // checkOlder only logs an error, because the uploads do not depend on the older part of the range.

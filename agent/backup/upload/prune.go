@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -20,6 +21,8 @@ func (b *Backups) Prune(ctx context.Context, cluster model.ClusterID) (err error
 	if b.unchanged.Load() && b.pruned.Load() == uint64(cluster) {
 		return nil
 	}
+	ctx, end := backup.AsJob(ctx)
+	defer end()
 	b.pruned.Store(uint64(cluster)) // prune takes that back if work is left
 	if b.KeepLog != 0 {
 		err = b.prune(ctx, "deleted old segments of the log", func(ctx context.Context) (int, []any, error) {
@@ -47,6 +50,9 @@ func (b *Backups) prune(ctx context.Context, message string, run func(context.Co
 	deleted, attributes, err := run(ctx)
 	if err != nil || ctx.Err() != nil {
 		b.pruned.Store(0)
+	}
+	if err != nil {
+		b.recorded.Store(0) // a rule of the bucket can have archived the record of the cluster
 	}
 	if deleted == 0 {
 		return err

@@ -56,7 +56,7 @@ var (
 			explained("The agents cannot upload the cluster's snapshots, or cannot record the cluster in the backup store. They retry after a pause that grows to `backup.every`.", "Run `quorumd doctor`, which shows the store's error. If a permission is missing, add it to the instance role. Then run `quorumd backup now`.").
 			onStatic("", "Run `quorumd doctor`, which shows the store's error. Correct the store or the agent's credentials. Then run `quorumd backup now`.")
 	PruneFailing = warning("PruneFailing", Lasting, firstSteps, writeFails, none).
-			explained("The agents cannot delete the backups that `backup.keep` and the similar keys no longer keep, or the log that is older than `backup.log.keep`. New backups continue, so the store grows.", "Run `quorumd doctor`, which shows the store's error. If `s3:DeleteObject` is missing, generate the policy again with the nodes' configuration. The agents retry after `backup.every`.").
+			explained("The agents cannot delete the backups that `backup.keep` and the similar keys no longer keep, or the log that is older than `backup.log.keep`. New backups continue, so the store grows.", "Run `quorumd doctor`, which shows the store's error. If `s3:DeleteObject` is missing, generate the policy again with the nodes' configuration. To keep all backups, set `backup.keep: 0`. The agents retry after `backup.every`.").
 			onStatic("", "Run `quorumd doctor`, which shows the store's error. Allow the agents to delete files in the store. They retry after `backup.every`.")
 )
 
@@ -76,8 +76,13 @@ var (
 	UploadFails = LogLate.or(logLate+"[; {node} reports: {error}]", none)
 
 	BackupsLost = warning("BackupsLost", Uploads, firstSteps, storeLacks+"[; the newest writes are saved, but earlier moments can be lost]", decide("To see what is left, run", "quorumd backup verify")).
-			explained("Within the last hour, the agent that uploads the log has missed a segment or a snapshot in the backup store. It then begins a new range with a new snapshot, at most three times in six hours. The moments that needed the missing files cannot be restored.", "Find out what has deleted the files, for example a rule of the bucket or a new mount. Run `quorumd backup verify` and `quorumd backup list --log` to see what is left. If the warning says that the newest writes cannot be restored, run `quorumd backup now`.")
+			explained("Within the last hour, an agent has found a snapshot or a segment of the log missing, damaged or archived. It then makes a new snapshot, at most three times in six hours. The moments that needed the missing files cannot be restored.", "Find out what has changed the files, for example a rule of the bucket or a new mount. Run `quorumd backup verify` and `quorumd backup list --log` to see what is left. If the warning says that the newest writes cannot be restored, run `quorumd backup now`.")
 	NewestLost = BackupsLost.or(storeLacks+"[; the newest writes cannot be restored until the next snapshot]", decide("To make one, run", backupNow))
+
+	RestoreTestFailed = warning("RestoreTestFailed", Fails|Uploads, firstSteps, "the last test of a restore has failed on {node}[: {error}]", decide("To test the backups as they are now, run on {node}", "quorumd backup verify")).
+				explained("The newest backup could not be restored, or had other data than the members. The agent then uploads a new snapshot. It tests again after 15 minutes, and doubles that pause after each failure. The warning ends when a test passes.", "Find out what has changed the files in the store. `quorumd backup verify --all` names each damaged snapshot. If the new snapshot fails too, use another store.")
+	RestoreUntested = warning("RestoreUntested", Uploads, firstSteps, "the agent of {node} cannot test a restore[: {error}]", none).
+			explained("The daily test of a restore lacks a key, disk space, memory, or a hash from the members. The backups can still be good. The agent tries again after 15 minutes, and doubles that pause each time.", "Give the node what the warning names. Until then, run `quorumd backup verify --url URL` on a machine that has it.")
 
 	BackupKeyMissing = warning("BackupKeyMissing", Fails|Uploads, firstSteps, "{node} cannot decrypt the newest backups[, because it lacks the key {name}]", decide("Give all nodes the same keys (docs/encryption.md, If a key is missing)", "")).
 				explained("A node cannot read its backup key, or lacks the key of the newest backups. It could not restore them. Without any key, it uploads nothing. Or it has no encryption, and its store is new and remote.", "Add the key to the file or the parameter in that node's `backup.encryption`, and keep the keys that are already there. The agent reads it within a minute. For a new store, turn encryption on or set `backup.allow_plain_text`, and restart the agents.")
@@ -104,7 +109,7 @@ const (
 var (
 	LowDiskSpace = warning("LowDiskSpace", Fails|Lasting|Outage, diskFull, "{text}[: etcd stops when its disk is full, and cannot start until there is free space]",
 		decide("Free some space or enlarge the disk, and etcd starts again", ""))
-	NoBackupRoom = LowDiskSpace.or("no more backups fit into {text}, because etcd is on the same disk and needs the rest of it",
+	NoBackupRoom = LowDiskSpace.or("no more backups fit into {text}, because etcd or the system needs the rest of that disk",
 		decide("Free some space or enlarge that disk, or set backup.url to a store on another disk; the backups then continue by themselves", ""))
 	NoRecoverySpace = warning("NoRecoverySpace", 0, diskFull, "{text}; after a loss of the quorum, etcd would stay down", decide("Free some space or enlarge the disk", "")).
 			explained("The file system of etcd's data directory has less free space than the size of the database plus 128 MB. A recovery keeps the old data and writes a copy, so after a loss of the quorum, etcd would stay down until there is room.", "Run `quorumd status`, which names the directory, and the size of archived data. Delete archives that you no longer need, or give the instances a larger disk.")

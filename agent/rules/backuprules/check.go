@@ -15,11 +15,19 @@ const (
 	recheckShare = 6
 	// restTurns is how many of these intervals pass between two checks of a range that gets no uploads.
 	restTurns = 5
+	// SnapshotCheckEvery is the interval at which the agent that makes the backups looks for its newest snapshot. It leaves
+	// that to the checks of the log for LogCheckLasts after one of them has found this snapshot.
+	SnapshotCheckEvery = 2 * CheckEvery
+	LogCheckLasts      = (restTurns + 1) * CheckEvery
 )
 
 // Stock is what the names in the store show about a range.
 type Stock struct {
 	HasBase bool
+	// Base is the name of the newest one, if it is known.
+	Base string
+	// Flawed describes the newest snapshot if it cannot be restored. The range then has no base.
+	Flawed string
 	// Newest has the holes between the newest base and the last upload. Older has those in the earlier part that
 	// this check has read.
 	Newest, Older []Hole
@@ -31,6 +39,8 @@ func (s Stock) Restorable() bool { return s.HasBase && len(s.Newest) == 0 }
 // Lacks describes what is missing, or is empty.
 func (s Stock) Lacks() string {
 	switch {
+	case s.Flawed != "":
+		return s.Flawed
 	case !s.HasBase:
 		return "a snapshot with which a replay of the log can begin"
 	case len(s.Newest) > 0:
@@ -39,6 +49,11 @@ func (s Stock) Lacks() string {
 		return s.Older[0].String()
 	}
 	return ""
+}
+
+// Unusable describes what a store lacks whose newest snapshot has a flaw.
+func Unusable(snapshot, flaw string) string {
+	return fmt.Sprintf("a snapshot in the place of %s (%s)", snapshot, flaw)
 }
 
 // Watch is what an agent remembers from one check of a range to the next. It begins as zero.
@@ -85,7 +100,7 @@ func (r Rest) Turn(end uint64) (_ Rest, skip bool) {
 	return Rest{end: end, left: r.left - 1}, true
 }
 
-// An agent uploads at most MaxRenewals snapshots in RenewalPeriod because a range lacks a base.
+// An agent uploads at most MaxRenewals snapshots in RenewalPeriod because a range lacks a base, or the newest one has a flaw.
 const (
 	MaxRenewals   = 3
 	RenewalPeriod = 6 * time.Hour

@@ -82,13 +82,15 @@ func Known(cluster model.ClusterID, backup time.Time, unchanged bool, began, end
 type Purpose int
 
 const (
-	// Regular means that a backup is due, that a range needs a base, or that an operator has asked.
+	// Regular means that a backup is due, or that a range needs a base.
 	Regular Purpose = iota
 	// LastData means that the instance ends soon, and possibly no other node has the data. The upload runs at
 	// full speed, and the backup never expires.
 	LastData
 	// InsteadOfLog means that the snapshot makes room on etcd's disk.
 	InsteadOfLog
+	// Manual means that an operator has asked, so the retention keeps the snapshot longer.
+	Manual
 )
 
 // NextPurpose returns the purpose of a snapshot that would usually be regular. One that follows the rescue of a
@@ -106,7 +108,7 @@ func (p Purpose) Refuses(data model.DataState) bool { return p != LastData && da
 
 // DiskUse returns how much of etcd's disk the snapshot may take.
 func (p Purpose) DiskUse() model.DiskUse {
-	if p == Regular {
+	if p == Regular || p == Manual {
 		return model.ExtraFile
 	}
 	return model.EssentialFile
@@ -120,7 +122,7 @@ type LastBackup struct {
 	Bytes   int64
 	// Unchanged reports whether etcd still had the keys and users of an earlier backup, so none was uploaded.
 	Unchanged bool
-	// MarkedAt is the time of a later backup with a mark, or zero. It decides only when the next one is due. If all
+	// MarkedAt is the time of a later backup with a mark or a flaw, or zero. It decides only when the next one is due. If all
 	// backups are marked, the fields above are zero, except for Cluster.
 	MarkedAt time.Time
 	// Unrecorded is why the cluster could not be recorded in the store, or nil. Backups work without

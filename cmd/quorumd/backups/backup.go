@@ -26,8 +26,8 @@ func BackupCommand(a *cli.App) *cobra.Command {
 		Short: "Make, list, check, export and prune backups of etcd, and undo a delete",
 		Long: `One agent of the cluster uploads snapshots of etcd to backup.url, at the interval that
 backup.every sets. If the data has not changed since the last snapshot, the agent uploads
-the next one only after a day. The agents delete old snapshots only if backup.keep,
-keep_hourly, keep_daily or keep_weekly is set, as after 'quorumd init' and 'setup-kubeadm'.
+the next one only after a day. The agents delete old snapshots, as backup.keep,
+keep_hourly, keep_daily and keep_weekly say.
 With backup.log.every, an agent also uploads etcd's log, from which 'backup export' and
 'quorumd restore' get the data of any moment.
 
@@ -43,7 +43,20 @@ part of what they were asked for, they name that part, and exit with 6.`,
 			return cli.UsageError{Err: errors.New("a subcommand is required: now, list, verify, deletions, history, undelete, export, prune or new-key")}
 		},
 	}
-	cmd.AddCommand(backupNowCommand(a), backupListCommand(a), backupVerifyCommand(a), backupDeletionsCommand(a), backupHistoryCommand(a), backupUndeleteCommand(a), backupExportCommand(a), backupPruneCommand(a), backupNewKeyCommand(a))
+	cmd.AddCommand(backupNowCommand(a), asJob(backupListCommand(a)), asJob(backupVerifyCommand(a)), asJob(backupDeletionsCommand(a)), asJob(backupHistoryCommand(a)),
+		backupUndeleteCommand(a), backupExportCommand(a), backupPruneCommand(a), backupNewKeyCommand(a))
+	return cmd
+}
+
+// asJob lets a command that waits for nothing list the snapshots only once.
+func asJob(cmd *cobra.Command) *cobra.Command {
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		ctx, end := backup.AsJob(cmd.Context())
+		defer end()
+		cmd.SetContext(ctx)
+		return run(cmd, args)
+	}
 	return cmd
 }
 
@@ -53,7 +66,8 @@ func backupNowCommand(a *cli.App) *cobra.Command {
 		Use:   "now",
 		Short: "Upload a snapshot of this node's etcd now",
 		Long: `Upload a snapshot of this node's etcd now, and print the name of the snapshot. This also
-works if the cluster has no quorum, but the snapshot can then lack the newest writes.
+works if the cluster has no quorum, but the snapshot can then lack the newest writes. The
+snapshot stays for the longest period of the retention.
 
 The agent refuses if the data of this node's member differs from that of the majority. If it
 differs and no majority decides, the agent uploads the snapshot, and marks it.`,
@@ -94,7 +108,7 @@ cluster whose group was scaled to zero or deleted. This snapshot contains all wr
 DATA shows what is known about the data:
 
   confirmed     a later comparison has shown that its member had the data of a majority
-  not-compared  no comparison has shown the data to be right or wrong
+  not-compared  no fault is known, and the members have not compared their data since
   marked        the data can be wrong, so the snapshot is restored only if you name it
 
 After a difference that no majority has decided, the store keeps a marked snapshot of each copy.
@@ -144,6 +158,9 @@ can be restored. With --log, it prints only these ranges, on standard output.`,
 		header, rows := []string{"NAME", "TIME (UTC)", "SIZE", "ETCD", "VOTERS", "DATA", "FINAL"}, make([][]string, len(list))
 		for i, s := range list {
 			WarnIfMarked(a.UI, s)
+			if s.Flaw != "" {
+				a.UI.Say("warning: %s cannot be restored, because %s", cli.Clean(s.Name), s.Flaw)
+			}
 			rows[i] = []string{s.Name, s.Time.UTC().Format(time.DateTime), model.Megabytes(s.Size), s.Etcd, strconv.Itoa(len(s.Voters)), string(s.Standing()), yesOrNo(s.Final)}
 		}
 		if slices.ContainsFunc(list, backup.Snapshot.Compressed) { // scripts can expect FINAL to be the last column
@@ -168,66 +185,6 @@ can be restored. With --log, it prints only these ranges, on standard output.`,
 			defer sayUnlistedCopies(cmd.Context(), a.UI, store, id, list)
 		}
 		return cmp.Or(errors.Join(cli.Table(a.UI.Out, header, rows), err), unread)
-	}
-	return cmd
-}
-
-func backupVerifyCommand(a *cli.App) *cobra.Command {
-	var from string
-	var all bool
-	cmd := &cobra.Command{
-		Use:   "verify [NAME]",
-		Short: "Download a snapshot and check that it is complete",
-		Long: `Download a snapshot, by default the newest one, and check its size, its SHA-256 and etcd's
-own checksum. The command also fails if the snapshot is marked, because its data can then be
-wrong.
-
-If the store has etcd's log, the command replays it from the previous snapshot to this one, and
-compares the data. Without NAME, it also replays the log after the snapshot, and checks by the
-names of the files that no part of the cluster's log is missing. With --all, it replays all of
-that log, which downloads each snapshot twice. Only the replays need temporary files, of three
-times the snapshot's size.`,
-		Example: `  quorumd backup verify
-  quorumd backup verify --all
-  quorumd backup verify snapshots/cdf818194e3a8c32/00000000000000081239-k3j5l2ab`,
-		Args: cobra.MaximumNArgs(1),
-	}
-	output := cli.OutputFlag(cmd, "text", "json")
-	urlFlag(cmd, &from)
-	a.BackupKeyFlag(cmd)
-	cmd.Flags().BoolVar(&all, "all", false, "replay all of the stored log of the snapshot's cluster, and compare each snapshot with it")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		store, err := a.BackupStore(cmd.Context(), from)
-		if err != nil {
-			return err
-		}
-		var seen witness
-		var unread error
-		if len(args) == 0 {
-			seen = witnessFor(cmd.Context(), a, from)
-			unread = seen.unreadEnd(cmd.Context(), store, 0)
-		}
-		s, err := chosenSnapshot(cmd.Context(), store, args)
-		if errors.Is(err, errNoSnapshot) {
-			return seen.noSnapshot(cmd.Context())
-		}
-		if err != nil {
-			return err
-		}
-		if err := store.Download(cmd.Context(), s, &counter{total: s.Size, report: a.UI.Transfer("read")}); err != nil {
-			return err
-		}
-		if s.Marked() {
-			WarnIfMarked(a.UI, s)
-			return errors.Join(PrintSnapshot(a.UI, output.Value, s), errMarked)
-		}
-		a.UI.Say("The snapshot is complete.")
-		SayStanding(a.UI, s)
-		err = verifyLog(cmd.Context(), a, store, s, len(args) == 0, all)
-		if len(args) == 0 {
-			err = errors.Join(err, checkSettled(cmd.Context(), store, s.Cluster))
-		}
-		return cmp.Or(errors.Join(PrintSnapshot(a.UI, output.Value, s), err), unread)
 	}
 	return cmd
 }
@@ -274,18 +231,6 @@ func PrintSnapshot(u *cli.UI, format string, s backup.Snapshot) error {
 	}
 	_, err := fmt.Fprintf(u.Out, "%s (%s, etcd %s)\n", cli.Clean(s.Name), size, cli.Clean(s.Etcd))
 	return err
-}
-
-// counter discards the data that is written to it, and reports the number of bytes.
-type counter struct {
-	done, total int64
-	report      func(done, total int64)
-}
-
-func (c *counter) Write(p []byte) (int, error) {
-	c.done += int64(len(p))
-	c.report(c.done, c.total)
-	return len(p), nil
 }
 
 func compressedSize(s backup.Snapshot) string {
