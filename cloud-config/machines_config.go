@@ -82,6 +82,13 @@ func (m Machines) Entries() (nodes []model.NodeEntry) {
 	return nodes
 }
 
+// CertifiedHosts returns the names and addresses that the CA must be allowed to sign. [Deployment.MachineFiles] reports
+// an invalid configuration.
+func (d Deployment) CertifiedHosts(in MachineInput) []string {
+	_, c, _ := d.machineConfig(machineSystems()[0], in)
+	return c.CertifiedHosts()
+}
+
 // machineConfig returns the configuration for one system. The keys of init are at its end, so the lines
 // in errors are those of the operator's file.
 func (d Deployment) machineConfig(s machineSystem, in MachineInput) ([]byte, config.Config, error) {

@@ -31,6 +31,22 @@ func (c Certificates) Files() (ca, server, peer string) {
 	return filepath.Join(c.Dir, "ca.pem"), filepath.Join(c.Dir, "server.pem"), filepath.Join(c.Dir, "peer.pem")
 }
 
+// NamesForClients returns the names that the certificates of all members share.
+func (c Config) NamesForClients() []string {
+	if c.Endpoint.Name == "" {
+		return c.Certificates.Names
+	}
+	return append([]string{c.Endpoint.Name}, c.Certificates.Names...)
+}
+
+// CertifiedHosts returns each name and address of the members' certificates that the file shows.
+func (c Config) CertifiedHosts() (all []string) {
+	for _, e := range c.Platform.Entries() {
+		all = append(all, e.Hosts()...)
+	}
+	return append(all, c.NamesForClients()...)
+}
+
 // GatewayFile returns the path of the certificate and the key with which etcd's HTTP gateway forwards
 // requests. It returns "" if the agents issue no certificates.
 func (c Certificates) GatewayFile() string {

@@ -144,11 +144,9 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 		// Ignore an error, because SyncTime does not work on some file systems.
 		f.Disk, _ = doctor.SyncTime(existingDir(n.cfg.Etcd.DataDir))
 	}
+	f.UnfitCA = n.unfitCA(ctx, p.Platform)
 	if p.AWS != nil {
 		_ = p.AWS.CheckPermissions(ctx) // ignore the error, because denials.observe collects the missing permissions
-		if c := n.cfg.Certificates; c.CA != "" {
-			_, _ = p.AWS.Parameter(c.CA, c.KMSKey).Read(ctx)
-		}
 		f.ClockOffset = p.AWS.ClockOffset()
 	}
 	stop()

@@ -53,6 +53,21 @@ func (n *node) issuer(ctx context.Context, on platform.Platform, image etcdImage
 	return i, err
 }
 
+// unfitCA returns why the CA cannot issue this node's certificates, or nil. Other findings report a store that cannot be read.
+func (n *node) unfitCA(ctx context.Context, on platform.Platform) error {
+	if n.cfg.Certificates.CA == "" {
+		return nil
+	}
+	cfg, err := on.IssuerConfig(ctx, n.cfg)
+	if err == nil {
+		err = issuer.Check(ctx, cfg.Store, cfg.ServerHosts(), time.Now())
+	}
+	if errors.As(err, new(issuer.Unfit)) {
+		return err
+	}
+	return nil
+}
+
 // noCluster returns the group, or an error if this node or its group already has a cluster. The agent
 // must then not create a new CA, because the members would reject the certificates of this new CA.
 func (n *node) noCluster(ctx context.Context, aws *lifecycle.Client) (g model.Group, err error) {
@@ -106,7 +121,7 @@ func (c issuedCertificates) Certificates() []model.Certificate {
 // gatewayFile returns the state of the certificate of etcd's gateway. A member of an earlier release lacks
 // this file, and works without it. So a missing file counts only if the agent fails to issue it.
 func gatewayFile(c config.Certificates, problem string) []model.Certificate {
-	f := model.Certificate{File: c.GatewayFile()}
+	f := model.Certificate{File: c.GatewayFile(), OfGateway: true}
 	pair, err := certs.ReadPair(f.File, f.File)
 	switch missing := errors.Is(err, fs.ErrNotExist); {
 	case err == nil:
@@ -138,7 +153,7 @@ func overdueFiles(all []model.Certificate, c config.Certificates, problem string
 	ca, _, _ := c.Files()
 	for _, f := range all {
 		if f.File != ca && f.Problem == "" {
-			if left := f.NotAfter.Sub(now); left > 0 && (problem == "" || left > 3*c.Lifetime/10) {
+			if left := f.NotAfter.Sub(now); left > 0 && (problem == "" || f.Refused == "" && left > 3*c.Lifetime/10) {
 				continue
 			}
 			f.Renewal = problem

@@ -411,6 +411,11 @@ func (n *node) connect(ctx context.Context, self model.Self, p *parts) (_ model.
 func (n *node) beforeStart(issued *issuer.Issuer) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if o := n.ca.Load(); o != nil {
+			if rec, err := n.store.Load(); err == nil && !rec.EtcdStarted {
+				if err := o.Inherit(ctx); err != nil {
+					return err
+				}
+			}
 			o.Follow(ctx)
 		}
 		if err := n.refuseEndedCAs(issued); err != nil {

@@ -33,6 +33,7 @@ func NewCertSets(c config.Etcd, log *slog.Logger) (out CertSets, err error) {
 	if c.PeerCAFile != "" {
 		out.Peer, err = certs.New(certs.Files{CA: c.PeerCAFile, Cert: c.PeerCertFile, Key: c.PeerKeyFile}, log)
 	}
+	out.Peer.Expect(certs.ForServer | certs.ForClient)
 	out.Client.AddMemberNames(c.MemberNames...)
 	out.Peer.AddMemberNames(c.MemberNames...)
 	out.SetUse(UseOf(c))
@@ -59,15 +60,16 @@ func (c CertSets) SetUse(u certs.Use) {
 // Certificates returns the current state of all files, and the rejected certificates of servers.
 func (c CertSets) Certificates() []model.Certificate {
 	var out []model.Certificate
-	seen := map[string]bool{}
 	for _, set := range []*certs.Set{c.Client, c.Peer} {
 		if set == nil {
 			continue
 		}
 		for _, f := range set.Certificates() {
-			if !seen[f.File] {
-				seen[f.File] = true
-				out = append(out, model.Certificate{File: f.File, NotAfter: f.NotAfter, Problem: f.Problem})
+			switch i := slices.IndexFunc(out, func(c model.Certificate) bool { return c.File == f.File }); {
+			case i < 0:
+				out = append(out, f)
+			case f.Refused != "" || out[i].Refused == "" && f.NotAfter.Before(out[i].NotAfter): // both ports use the file
+				out[i] = f
 			}
 		}
 	}
@@ -130,7 +132,7 @@ func (c CertSets) CheckMember(files CertificateFiles, issued bool, u *etcdunit.U
 	if !issued && !u.Self.OwnSettings { // [etcdunit.Unit.JoinObstacles] checks the unit's own files
 		cert, key := u.Config.ServerPair()
 		server, _ := certs.New(certs.Files{CA: u.Config.CAFile, Cert: cert, Key: key}, nil) // nil without TLS
-		m.presented = []presentedFile{{server, cmp.Or(u.Node().ClientHost(), u.Address)}, {c.Peer, cmp.Or(u.Node().Host, u.Address)}}
+		m.presented = []presentedFile{{server.Expect(certs.ForServer), cmp.Or(u.Node().ClientHost(), u.Address)}, {c.Peer, cmp.Or(u.Node().Host, u.Address)}}
 	}
 	return m
 }
@@ -142,7 +144,7 @@ func (m memberCertificates) Certificates() []model.Certificate {
 	}
 	out := m.CertificateFiles.Certificates()
 	for _, file := range m.presented {
-		if why := file.set.NotValidFor(file.host); why != "" {
+		if why, lacksAddress := file.set.WhyRefused(file.host); lacksAddress {
 			out = append(out, model.Certificate{Rejected: why, OnlyIfJoined: true})
 		}
 	}

@@ -2,7 +2,6 @@ package member
 
 import (
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,6 +15,7 @@ import (
 	"github.com/quorumd/quorumd/agent/host/smallfile"
 	"github.com/quorumd/quorumd/agent/member/etcdunit"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/tls/certs"
 )
 
 // ownersCertificates adds what only an operator renews if etcd has an owner: the CAs, and the certificate with which
@@ -53,7 +53,11 @@ func (o ownersCertificates) Certificates() []model.Certificate {
 		case isWatched:
 			return all
 		case err == nil:
-			return append(all, model.Certificate{File: file, NotAfter: chain[0].NotAfter, OfAPIServer: true})
+			cas, _ := readCertificates(o.caFiles[0]) // the state of that file has the error
+			chain, flaw := certs.Verify(chain, certs.Demand{CAs: cas, OtherCAs: cas == nil, Usage: certs.ForClient, Now: time.Now()})
+			c := certs.StateOf(file, o.caFiles[0], chain, flaw)
+			c.OfAPIServer = true
+			return append(all, c)
 		case !errors.Is(err, fs.ErrNotExist):
 			return append(all, model.Certificate{File: file, Problem: err.Error(), OfAPIServer: true})
 		}
@@ -91,12 +95,7 @@ func readCertificates(file string) (all []*x509.Certificate, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			all = append(all, c)
-		}
-	}
-	if all == nil {
+	if all = certs.Parse(data); all == nil {
 		return nil, fmt.Errorf("%s has no certificate in the format PEM", file)
 	}
 	return all, nil

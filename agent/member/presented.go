@@ -35,8 +35,9 @@ type Presented struct {
 
 // presentedPort is the last certificate that a port has presented.
 type presentedPort struct {
-	url            string
-	read, notAfter time.Time
+	url   string
+	read  time.Time
+	state model.Certificate
 	// configured reports whether a file of the configuration had this certificate. That file is watched
 	// already, and the agent possibly renews it.
 	configured bool
@@ -56,8 +57,9 @@ func (p *Presented) PresentedCertificates(ctx context.Context, now time.Time, cl
 		if last.isDue(now) {
 			p.read(ctx, now, port.set, last)
 		}
-		if !last.notAfter.IsZero() && !last.configured {
-			out = append(out, model.Certificate{File: port.url, Setting: port.setting, NotAfter: last.notAfter})
+		if c := last.state; !c.NotAfter.IsZero() && !last.configured {
+			c.Setting = port.setting
+			out = append(out, c)
 		}
 	}
 	return out
@@ -69,10 +71,10 @@ func (p *Presented) Until(ctx context.Context, clientURL, peerURL string) (first
 		port := presentedPort{url: []string{clientURL, peerURL}[i]}
 		switch p.read(ctx, time.Now(), set, &port); {
 		case !strings.HasPrefix(port.url, "https://"):
-		case port.notAfter.IsZero():
+		case port.state.NotAfter.IsZero():
 			return time.Time{}, fmt.Errorf("etcd presents no certificate at %s", port.url)
-		case first.IsZero() || port.notAfter.Before(first):
-			first = port.notAfter
+		case first.IsZero() || port.state.NotAfter.Before(first):
+			first = port.state.NotAfter
 		}
 	}
 	return first, nil
@@ -80,7 +82,7 @@ func (p *Presented) Until(ctx context.Context, clientURL, peerURL string) (first
 
 func (c presentedPort) isDue(now time.Time) bool {
 	every := presentedEvery
-	if !c.configured && c.notAfter.Sub(now) < model.ExpiresSoon {
+	if !c.configured && c.state.IsDue(now, model.ExpiresSoon) {
 		every = expiringEvery
 	}
 	return now.Sub(c.read).Abs() >= every
@@ -96,9 +98,10 @@ func (p *Presented) read(ctx context.Context, now time.Time, set *certs.Set, por
 	defer cancel()
 	before := p.Sets.Certificates() // the agent can renew a file during the handshake
 	for _, address := range p.ownAddresses(ctx, u.Hostname()) {
-		if notAfter, err := set.PresentedUntil(ctx, net.JoinHostPort(address, u.Port()), u.Hostname()); err == nil {
-			same := func(c model.Certificate) bool { return c.NotAfter.Equal(notAfter) }
-			port.read, port.notAfter, port.configured = now, notAfter, slices.ContainsFunc(append(before, p.Sets.Certificates()...), same)
+		if chain, err := set.Presented(ctx, net.JoinHostPort(address, u.Port()), u.Hostname()); err == nil {
+			state := certs.StateOf(port.url, "", chain, nil)
+			same := func(c model.Certificate) bool { return c.NotAfter.Equal(state.NotAfter) }
+			port.read, port.state, port.configured = now, state, slices.ContainsFunc(append(before, p.Sets.Certificates()...), same)
 			return
 		}
 	}

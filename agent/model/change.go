@@ -14,6 +14,8 @@ type Change struct {
 	Version Version
 	// Unusable is why the next start cannot work, for example because the program does not run.
 	Unusable string
+	// Certificate is a file with which the member would stay out after the next start, or zero.
+	Certificate Certificate
 	// OldEntries reports whether the next start would replay entries of etcd 3.5 that Version cannot read.
 	OldEntries bool
 	// Quota is the quota of the next start, and ServedQuota is that of the etcd that has last served. Each is in

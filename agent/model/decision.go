@@ -175,7 +175,7 @@ const (
 	SourceUnits
 	SourceVersions // also View.JoinObstacles
 	SourceLocalEtcd
-	SourceCertificates // for warnings only
+	SourceCertificates
 	SourceTagged
 	SourceStore
 	SourceRegion

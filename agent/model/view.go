@@ -169,53 +169,6 @@ func (s Self) PeerURLs() []string {
 	return strings.Split(strings.TrimSuffix(s.PeerURL+","+s.OtherPeerURLs, ","), ",")
 }
 
-// ExpiresSoon is the remaining lifetime at which the agent begins to warn about a certificate.
-// Automatic renewal happens earlier, so a warning means that the renewal has failed.
-const ExpiresSoon = 7 * 24 * time.Hour
-
-// CAExpiresSoon is like ExpiresSoon for the CA with which the agents issue certificates. It is long, because
-// each application needs a new certificate and a restart in this time.
-const CAExpiresSoon = 365 * 24 * time.Hour
-
-// Certificate is the state of one of this node's certificate files, or of a certificate that its etcd presents.
-type Certificate struct {
-	// File is the path of the file. For a certificate that only etcd's own unit names, File is the URL
-	// at which etcd presents it, and Setting is etcd's variable for the file.
-	File, Setting string
-	// NotAfter is when the certificate in use expires, or zero if none is in use.
-	NotAfter time.Time
-	// Problem is why the file cannot be used, or empty if it is in use.
-	Problem string
-	// Renewal explains why the certificate was not renewed in time. It is empty if no renewal is
-	// overdue, or if the agent does not issue this certificate.
-	Renewal string
-	// Rejected describes a certificate that is not valid for its host. It can be that of another
-	// node, and the fields above are then empty. OnlyIfJoined reports whether it is a file of this node
-	// that lacks only the node's address, which an adopted member does not need.
-	Rejected     string
-	OnlyIfJoined bool
-	// Host has presented the rejected certificate, and Flaw is the part of Rejected that describes it. Early means that
-	// it is not valid yet, and UnknownCA that no accepted CA has issued it.
-	Host, Flaw       string
-	Early, UnknownCA bool
-	// OtherCA reports whether the rejected certificate shows that the nodes have different files in
-	// certificates.ca.
-	OtherCA bool
-	// Issues reports whether this is the CA file of a node whose agent issues the certificates. OldCA is
-	// set while a member can accept a replaced CA, and StoredCA while only the CA's store still has one.
-	// Both describe what is left to do.
-	Issues          bool
-	OldCA, StoredCA string
-	// OwnersCA reports whether this is a CA file of an etcd with an owner, and NotLoaded whether it has a CA that
-	// is newer than etcd's process.
-	OwnersCA, NotLoaded bool
-	// OfAPIServer reports whether Kubernetes' API server uses the certificate for etcd. etcd and the agent do not need it.
-	OfAPIServer bool
-}
-
-// NotIssued reports whether the agent has failed to create a file that etcd does not use yet.
-func (c Certificate) NotIssued() bool { return c.Renewal != "" && c.NotAfter.IsZero() }
-
 // Data is the state of etcd's data directory.
 type Data struct {
 	// Dir is the data directory that etcd uses. If etcd.data_dir names another directory, Configured

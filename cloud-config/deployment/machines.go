@@ -98,7 +98,7 @@ func (c Command) updateOnMachines(ctx context.Context, dir string, saved, d clou
 		return UsageError{err}
 	}
 	var err error
-	if in.CA, err = issuer.File(filepath.Join(dir, cloudconfig.CAFile)).Load(ctx, time.Now()); err != nil {
+	if in.CA, err = issuer.File(filepath.Join(dir, cloudconfig.CAFile)).Load(ctx, d.CertifiedHosts(in), time.Now()); err != nil {
 		return mistake("%w; an update creates no CA, and each member has a copy in /etc/quorumd/ca.pem", err)
 	}
 	in.Own = d.Own.Files

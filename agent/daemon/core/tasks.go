@@ -19,7 +19,7 @@ const (
 	localEtcdEvery    = time.Second            // until this node's member is healthy
 	unitEvery         = 30 * time.Second       // systemd also signals changes immediately
 	changeEvery       = 20 * time.Second       // for what waits for a restart of etcd
-	certificatesEvery = 10 * time.Second       // for warnings only
+	certificatesEvery = 10 * time.Second       // for warnings, and for what would keep the member out
 	rebootersEvery    = 30 * time.Second       // for warnings only
 	workerIdleEvery   = time.Minute            // for workers, of which there can be thousands
 )

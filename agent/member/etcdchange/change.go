@@ -68,7 +68,7 @@ func (c *Changes) Observe(ctx context.Context, own model.Health) (model.Change, 
 	c.noteRun(state, next, own.Serves && !c.lostRoom(own))
 	c.save()
 	s, active := c.starts, state.ActiveState == units.ActiveStateActive
-	change := model.Change{Runs: state.Running(), JoinQuota: next.joinQuota}
+	change := model.Change{Runs: state.Running(), JoinQuota: next.joinQuota, Certificate: next.certificate}
 	change.Version, _ = model.ParseVersion(next.Etcd)
 	if state.InvocationID != s.RunBefore && state.InvocationID != "" {
 		change.RestartedFor = s.Slot

@@ -36,6 +36,8 @@ type nextStart struct {
 	listens []string
 	// joinQuota is [model.Change.JoinQuota].
 	joinQuota int64
+	// certificate is [model.Change.Certificate].
+	certificate model.Certificate
 	// versionErr is why Launch.Etcd is empty.
 	versionErr error
 }
@@ -70,6 +72,7 @@ func (c *Changes) readNext(ctx context.Context, s units.Service) nextStart {
 	}
 	next.Quota = quotaOf(etcd.Option("quota-backend-bytes"))
 	next.joinQuota = joinQuota(etcd, c.Unit.Config)
+	next.certificate = c.Unit.RefusedAtStart(etcd)
 	next.inputs = slices.Concat(s.Sources, files, []string{next.Program})
 	next.Etcd, next.versionErr = c.versionOf(ctx, next.Launch)
 	return next

@@ -160,7 +160,9 @@ func (w *TLSWatch) obstacle(ctx context.Context, t model.TLSState, unit unitNow)
 	}
 	cert, key := u.Config.ServerPair()
 	server, _ := certs.New(certs.Files{CA: u.Config.CAFile, Cert: cert, Key: key}, nil) // the configuration has all files
-	if why := cmp.Or(server.NotValidFor(u.Node().ClientHost()), w.Sets.Peer.NotValidFor(u.Node().Host)); why != "" {
+	atClientPort, _ := server.Expect(certs.ForServer).WhyRefused(u.Node().ClientHost())
+	atPeerPort, _ := w.Sets.Peer.WhyRefused(u.Node().Host)
+	if why := cmp.Or(atClientPort, atPeerPort); why != "" {
 		return why + ": replace it"
 	}
 	return w.refusesAgent(ctx, t)

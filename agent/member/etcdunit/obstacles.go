@@ -2,18 +2,14 @@ package etcdunit
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/host/durable"
-	"github.com/quorumd/quorumd/agent/host/smallfile"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/units/launch"
 )
@@ -66,13 +62,14 @@ func (u *Unit) obstaclesOf(ctx context.Context, unit launch.Unit) []string {
 	if next.Wrapped || len(unit.StartPre) > 0 || u.PeerName != "" {
 		return found
 	}
+	files := startFiles{unit: u, etcd: next}
 	if strings.HasPrefix(u.Self.ClientURL, "https://") {
-		found = append(found, u.certificateObstacles(next, "", "")...)
+		files.clientPort()
 	}
 	if strings.HasPrefix(u.Self.PeerURL, "https://") {
-		found = append(found, u.certificateObstacles(next, "peer-", hostOf(u.Self.PeerURL))...)
+		files.peerPort(hostOf(u.Self.PeerURL))
 	}
-	return found
+	return append(found, files.obstacles()...)
 }
 
 // urlObstacles returns why the other members could not use the peer URLs of a new member.
@@ -94,53 +91,4 @@ func (u *Unit) urlObstacles(ctx context.Context, own *launch.Etcd) (found []stri
 		}
 	}
 	return found
-}
-
-// certificateObstacles returns why etcd could not use the certificate of the port whose options have a
-// prefix. The host can be empty.
-func (u *Unit) certificateObstacles(etcd *launch.Etcd, prefix, host string) (found []string) {
-	files := map[string][]byte{}
-	for _, option := range []string{"cert-file", "key-file", "trusted-ca-file"} {
-		path := etcd.Path(prefix + option).Text
-		if path == "" {
-			continue
-		}
-		data, err := smallfile.Read(path, launch.MaxFileSize)
-		if err == nil {
-			files[option] = data
-		} else if errors.Is(err, fs.ErrNotExist) && u.mustExist(path) {
-			found = append(found, fmt.Sprintf("etcd's %s %s does not exist: put the file there", prefix+option, path))
-		}
-	}
-	if len(files["cert-file"]) == 0 || len(files["key-file"]) == 0 {
-		return found
-	}
-	if err := checkPair(files["cert-file"], files["key-file"], host, time.Now()); err != nil {
-		found = append(found, fmt.Sprintf("etcd's certificate %s %v: replace it", etcd.Path(prefix+"cert-file").Text, err))
-	}
-	return found
-}
-
-// mustExist reports whether etcd lacks a file that the agent does not find. The agent's sandbox hides some
-// directories. A unit that etcd's unit requires can create files in /run, and all files of a new node.
-func (u *Unit) mustExist(path string) bool {
-	if slices.ContainsFunc([]string{"/home/", "/root/", "/run/", "/tmp/", "/var/tmp/"}, func(dir string) bool { return strings.HasPrefix(path, dir) }) {
-		return false
-	}
-	rec, _ := u.Store.Load() // the agent does not run with a damaged record
-	return u.Self.OwnSettings || rec.EtcdStarted
-}
-
-// checkPair returns why a certificate is of no use, as the rest of a sentence. The host can be empty.
-func checkPair(cert, key []byte, host string, now time.Time) error {
-	pair, err := tls.X509KeyPair(cert, key)
-	switch {
-	case err != nil:
-		return fmt.Errorf("cannot be used with its key (%w)", err)
-	case now.After(pair.Leaf.NotAfter):
-		return fmt.Errorf("expired on %s", pair.Leaf.NotAfter.UTC().Format(time.DateTime))
-	case host != "" && pair.Leaf.VerifyHostname(host) != nil:
-		return fmt.Errorf("is not valid for %s, the host of its URL", host)
-	}
-	return nil
 }

@@ -189,11 +189,3 @@ func (u *Unit) forOperator(stage model.TLSStage, vars []units.EnvVar) []units.En
 	}
 	return append(vars, SortedVariables(gatewaySetting(u.gatewayFile, u.gatewayFile))...)
 }
-
-// CertificateObstacles returns why etcd could not use the certificates that an operator's unit names.
-func (u *Unit) CertificateObstacles(etcd *launch.Etcd) []string {
-	if etcd.Wrapped { // a script can map the paths
-		return nil
-	}
-	return append(u.certificateObstacles(etcd, "", hostOf(u.Self.ClientURL)), u.certificateObstacles(etcd, "peer-", hostOf(u.Self.PeerURL))...)
-}

@@ -2,8 +2,6 @@ package kubeadm
 
 import (
 	"cmp"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -18,6 +16,7 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/host/smallfile"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/tls/certs"
 )
 
 // Compare reads a manifest, and compares it with a configuration that came from it.
@@ -160,7 +159,14 @@ type tlsFiles struct{ ca, cert, key string }
 func clientFiles(e config.Etcd) tlsFiles { return tlsFiles{e.CAFile, e.CertFile, e.KeyFile} }
 func peerFiles(e config.Etcd) tlsFiles   { return tlsFiles{e.PeerCAFile, e.PeerCertFile, e.PeerKeyFile} }
 
-func (f tlsFiles) check(now time.Time) error { return checkFiles(f.ca, f.cert, f.key, now) }
+// check judges etcd's own files. Its clients can trust another CA than it does.
+func (f tlsFiles) check(now time.Time) error {
+	return checkFiles(f.ca, f.cert, f.key, certs.Demand{OtherCAs: true, Usage: certs.ForServer, Now: now})
+}
+
+func (f tlsFiles) acceptedBy(caFile string, usage certs.Usage, now time.Time) error {
+	return checkFiles(caFile, f.cert, f.key, certs.Demand{Usage: usage, Now: now})
+}
 
 // changes replaces other files than etcd's own only if they do not work, and etcd's own do. An operator gives the
 // agent other ones if etcd's certificate is only for servers.
@@ -175,19 +181,5 @@ func (f tlsFiles) changes(prefix string, etcds tlsFiles, now time.Time) []model.
 
 // workWith reports whether each side accepts the certificate of the other one.
 func (f tlsFiles) workWith(etcds tlsFiles, now time.Time) bool {
-	return f.check(now) == nil && accepts(etcds.ca, f, now) && accepts(f.ca, etcds, now)
-}
-
-func accepts(caFile string, other tlsFiles, now time.Time) bool {
-	o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
-	ca, _ := smallfile.Read(caFile, smallfile.MaxText) // after an error, no certificate is valid
-	chain, _ := smallfile.Read(other.cert, smallfile.MaxText)
-	key, _ := smallfile.Read(other.key, smallfile.MaxText)
-	o.Roots.AppendCertsFromPEM(ca)
-	o.Intermediates.AppendCertsFromPEM(chain)
-	pair, err := tls.X509KeyPair(chain, key)
-	if err == nil {
-		_, err = pair.Leaf.Verify(o)
-	}
-	return err == nil
+	return f.acceptedBy(etcds.ca, certs.ForClient, now) == nil && etcds.acceptedBy(f.ca, certs.ForServer, now) == nil
 }

@@ -3,7 +3,6 @@ package kubeadm
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/url"
@@ -13,6 +12,7 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/host/smallfile"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/tls/certs"
 )
 
 // Config returns the quorumd.yaml for the etcd in a manifest. It fails unless the agent can use the certificates now.
@@ -25,7 +25,7 @@ func Config(manifest string, now time.Time) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return text, cmp.Or(clientFiles(c.Etcd).check(now), peerFiles(c.Etcd).check(now))
+	return text, cmp.Or(clientFiles(c.Etcd).check(now), peerFiles(c.Etcd).acceptedBy(c.Etcd.PeerCAFile, certs.ForServer, now))
 }
 
 // config returns a new quorumd.yaml for the pod, as text and parsed.
@@ -139,7 +139,7 @@ func (w *writer) path(key, option string) {
 }
 
 // checkFiles returns an error unless the files of one port can be used. Without TLS, there are none.
-func checkFiles(caFile, certFile, keyFile string, now time.Time) error {
+func checkFiles(caFile, certFile, keyFile string, d certs.Demand) error {
 	if caFile == "" {
 		return nil
 	}
@@ -151,15 +151,15 @@ func checkFiles(caFile, certFile, keyFile string, now time.Time) error {
 			return fmt.Errorf("read etcd's certificates: %w; check the file, and that you are root", err)
 		}
 	}
-	if !x509.NewCertPool().AppendCertsFromPEM(content[0]) {
+	if d.CAs = certs.Parse(content[0]); d.CAs == nil {
 		return fmt.Errorf("%s has no certificate: copy the file from another node of the control plane", caFile)
 	}
 	pair, err := tls.X509KeyPair(content[1], content[2])
-	switch {
-	case err != nil:
+	if err != nil {
 		return fmt.Errorf("the certificate %s cannot be used with %s (%w); %s", certFile, keyFile, err, renew)
-	case now.After(pair.Leaf.NotAfter):
-		return fmt.Errorf("the certificate %s expired on %s UTC; %s", certFile, pair.Leaf.NotAfter.UTC().Format(time.DateTime), renew)
+	}
+	if _, flaw := certs.Verify(certs.ChainOf(&pair), d); flaw != nil && flaw.Kind != certs.Early { // a clock needs no new files
+		return fmt.Errorf("the certificate %s %s; %s", certFile, flaw.Against(caFile), renew)
 	}
 	return nil
 }

@@ -26,13 +26,9 @@ func (p Platform) IssuerConfig(ctx context.Context, node config.Config) (issuer.
 	if err != nil {
 		return issuer.Config{}, err
 	}
-	names := c.Names
-	if node.Endpoint.Name != "" {
-		names = append([]string{node.Endpoint.Name}, names...)
-	}
 	ca, server, peer := c.Files()
 	cfg := issuer.Config{CAFile: ca, ServerFile: server, PeerFile: peer, GatewayFile: c.GatewayFile(), Life: c.Lifetime,
-		Address: p.ID.PrivateIP.AsSlice(), Names: names, Group: group}
+		Address: p.ID.PrivateIP.AsSlice(), Names: node.NamesForClients(), Group: group}
 	cfg.CopyFile, cfg.CheckStore = rollback.IssuedCopy(node.StateDir), func() error { return rollback.CheckNotOutdated(node.StateDir, c.CA) }
 	if aws := p.AWS; aws != nil {
 		cfg.Store, cfg.ClockOffset = aws.Parameter(c.CA, c.KMSKey), aws.ClockOffset

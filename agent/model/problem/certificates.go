@@ -33,7 +33,8 @@ var (
 	CertificateRejected = warning("CertificateRejected", Fails, badCertificate, "{text}", none).
 				explained("The agent rejects the certificate of etcd or of another agent, or a certificate of this node lacks the address that a new member needs. The agents do not remove members or restart etcd because of that.", "Run `quorumd status`, which shows the host and the cause. A certificate must be from the configured CA, and valid for the node's IP address. For a member that existed before quorumd, the host name that it advertises is enough, if DNS resolves this name to that address. A new node learns such names from `etcd.member_names`. Replace a wrong certificate on its node. No restart is needed. If the agents issue the certificates, all nodes need the same CA in `certificates.ca`.")
 	CertificateInvalid = warning("CertificateInvalid", Fails|Outage, badCertificate, "{file} cannot be used: {error}", none).
-				explained("A certificate file of this node is missing or invalid. If the agent has read a valid version of the file before, it keeps using that version.", "Run `quorumd status`, which shows the file and the error. Correct the file. The certificate and the key must belong together. The agent reads the file at the next connection, without a restart.")
+				explained("A certificate file of this node is missing or invalid, or the other side would refuse it. Open connections can hide that, so the agent does not restart etcd, and does not reboot. If it cannot read the file, it keeps using the earlier content.", "Run `quorumd status`, which shows the file and the error. Correct the file. The certificate must belong to its key, be from the CA, and have the usages of docs/certificates.md. The agent reads the file at the next connection, without a restart.")
+	CertificateRefused = CertificateInvalid.or("{file} {text}", decide("Replace it, and the agent reads it again", ""))
 	CertificateChanged = CertificateInvalid.or("{file} has changed and cannot be used[ ({error})][; the agent keeps using the old content]", none)
 
 	CertificateRenewal = warning("CertificateRenewal", Outage, badCertificate, "{file}[, valid until {time},] cannot be renewed: {error}", none).
@@ -42,7 +43,7 @@ var (
 	NotIssued = CertificateRenewal.or("{file} cannot be issued: {error}", none)
 
 	CertificateExpiring = warning("CertificateExpiring", Outage, badCertificate, "{file} {text}", decide("Replace it, and the agent reads it again", "").withOwner(ownerRenews)).
-				explained("A certificate of this node, or one that its etcd presents, expires within a week, or has expired. If etcd has an owner, the warning begins four weeks before, and also covers the certificate with which Kubernetes' API server connects to etcd. After it has expired, connections fail. The agents do not remove members or restart etcd because of that.", "Replace the certificate file and its key. The agent and etcd read them at the next connection, without a restart.").
+				explained("A certificate of this node, or one that its etcd presents, expires soon, or has expired. The CAs in its chain count, too. The warning begins in the last quarter of the lifetime, and at most a week before the end. If etcd has an owner, it begins up to four weeks before, and also covers the certificate with which Kubernetes' API server connects to etcd. After it has expired, connections fail. The agents do not remove members or restart etcd because of that.", "Replace the certificate file and its key. The agent and etcd read them at the next connection, without a restart.").
 				withOwner("With kubeadm, run `kubeadm certs renew all`, and restart the static pods (docs/kubernetes.md, Restart etcd, or renew its certificates). Otherwise replace the certificate file and its key.")
 	PresentedExpiring = CertificateExpiring.or(presented+" {text}", decide(replacePresented, ""))
 	APIServerExpiring = CertificateExpiring.or("the API server's certificate for etcd, {file}, {text}", ownerRenews)
@@ -50,7 +51,7 @@ var (
 
 	CAExpiring = warning("CAExpiring", 0, badCertificate, "the CA in {file} {text}, and all certificates end with it",
 		decide("For the steps, run", "quorumd ca --help").withOwner(stepsIn("Renew the CA yourself, because kubeadm does not", "CAExpiring"))).
-		explained("The CA with which the agents or etcd's owner issue the certificates expires within a year, or has expired. All certificates end with it, and then no new connection works.", "Replace the CA. `quorumd ca --help` lists the steps. If it has already expired, restart each etcd with `systemctl` after `quorumd ca replace`, and give each application a new certificate and the new CA.").
+		explained("The CA with which the agents or etcd's owner issue the certificates expires soon, or has expired. The warning begins in the last quarter of its lifetime, and at most a year before the end. All certificates end with it, and then no new connection works.", "Replace the CA. `quorumd ca --help` lists the steps. If it has already expired, restart each etcd with `systemctl` after `quorumd ca replace`, and give each application a new certificate and the new CA.").
 		withOwner("`kubeadm certs renew all` renews no CA. Sign a new certificate for the CA's key, and copy it to each node. Then restart etcd and the API server on one node after the other (docs/runbook.md, Renew kubeadm's CA for etcd).")
 	CAHasExpired = CertificateExpiring.or(CAExpiring.Cause, CAExpiring.Step)
 	CANotLoaded  = warning("CANotLoaded", 0, kubeadmsCA, "etcd on {this node} has not read the new CA in {file}",
@@ -58,7 +59,7 @@ var (
 		explained("etcd has an owner, and its CA file has a certificate that was issued after etcd's start. etcd and Kubernetes' API server read that file only at their start, so their connections still end with the old CA.", "Restart etcd and the API server on one node after the other (docs/kubernetes.md, Restart etcd, or renew its certificates).")
 
 	OldCAAccepted = warning("OldCAAccepted", 0, badCertificate, "{text}", none).
-			explained("`quorumd ca replace` has begun to replace the CA, and certificates of the old CA still have access. The warning ends when new connections show that no member accepts them. That must happen before the old CA expires.", "Run `quorumd ca status`, which names the members and applications that still use the old CA. Give each of these applications a new certificate, and restart it. Then run `quorumd ca finish`.")
+			explained("`quorumd ca replace` has begun to replace the CA, and certificates of the old CA still have access. Or the members still accept a CA that has only signed theirs (docs/certificates.md, An intermediate CA). The warning ends when new connections show that no member accepts them. That must happen before the old CA expires.", "Run `quorumd ca status`, which names the members and applications that still use the old CA. Give each of these applications a new certificate, and restart it. Then run `quorumd ca finish`.")
 	OldCAStored = warning("OldCAStored", 0, badCertificate, "{text}", none).
 			explained("No member accepts the old CA, but the place from which new nodes read the CA still has it. A new node that reaches no other agent would accept it again, for example after the loss of all nodes.", "On your own computer, run the command `quorumd ca forget` from the warning, with the flags of `quorumd ca replace`. If the CA is in a file, then give each machine that file, for example with the script of `quorumd init --nodes`.")
 
@@ -79,6 +80,7 @@ var (
 const (
 	Expires say.Phrase = "expires on {time}"
 	Expired say.Phrase = "expired on {time}"
+	WithCA  say.Phrase = "{text} with its CA {name}"
 
 	gateway   = "etcd's HTTP gateway on {this node} "
 	mayBeOpen = gateway + "may serve requests without a login, and the agent cannot try that"

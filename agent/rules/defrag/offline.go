@@ -31,7 +31,7 @@ func whyOnline(p *know.Pass) string {
 		return "no node can acquire the lock while a database is full"
 	case !p.EtcdRuns():
 		return "systemd does not report that etcd's unit runs"
-	case !p.CannotStartAgain().IsEmpty() || p.Record().Member != p.Own:
+	case !p.CannotStartAgain().IsEmpty() || p.KeptOutBy() != "" || p.Record().Member != p.Own:
 		return "etcd would not start again"
 	case p.View.Change.Value.LacksRoom(p.View.Health[p.Own].Value):
 		return "etcd would start again with a quota that is too low"

@@ -171,5 +171,10 @@ func machineObstacle(p *know.Pass) say.Text {
 	case data.LowSpace != "":
 		return say.Detailf("{this node} has too little disk space for etcd: %s", data.LowSpace)
 	}
+	for _, c := range p.View.Certificates.Value {
+		if why := c.WhyUnusable(p.Now); why != "" && !c.OfGateway {
+			return say.Detailf("{this node} could not use TLS: %s", why)
+		}
+	}
 	return say.Text{}
 }

@@ -194,7 +194,7 @@ func disruptForClient(p *know.Pass, a model.PendingClaim, r model.Request) lock.
 	if a.Reason == model.LockForFleetLock {
 		a.Why = clientText(p)
 	}
-	d := lock.Disruption{LockReason: a.Reason, Client: a.Client, Text: a.Why, StartReason: model.AcquiringLock, RequestID: r.ID, OthersBlocker: func(maxAge time.Duration) (model.Verdict, bool) { return rebootBlocker(p, maxAge) }}
+	d := lock.Disruption{LockReason: a.Reason, Client: a.Client, Text: a.Why, StartReason: model.AcquiringLock, RequestID: r.ID, OthersBlocker: func(maxAge time.Duration) (model.Verdict, bool) { return rebootBlocker(p, a.Reason, maxAge) }}
 	d.OwnBlocker = func() (model.Verdict, bool) {
 		ver, blocked := p.TargetUnavailable()
 		if !blocked && a.Reason == model.LockForFleetLock {

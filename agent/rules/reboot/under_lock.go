@@ -96,7 +96,7 @@ func rebootSelf(p *know.Pass) lock.Disruption {
 	w, _ := rebootCauses(p)
 	return lock.Disruption{LockReason: model.LockForReboot, Text: w.why, StartReason: model.Rebooting,
 		OwnBlocker:    func() (model.Verdict, bool) { return notReady(p) },
-		OthersBlocker: func(maxAge time.Duration) (model.Verdict, bool) { return rebootBlocker(p, maxAge) },
+		OthersBlocker: func(maxAge time.Duration) (model.Verdict, bool) { return rebootBlocker(p, model.LockForReboot, maxAge) },
 		Prepare: func(h model.Holder) (model.Verdict, bool) {
 			if ver, due := checkFirst(p, h); due {
 				return ver, true
@@ -119,11 +119,14 @@ func rebootSelf(p *know.Pass) lock.Disruption {
 // rebootBlocker returns why this node must not go down now, for example because another voter is
 // unhealthy. It uses observations that are at most maxAge old. It returns false if the node can
 // go down, even if it must first transfer the leadership.
-func rebootBlocker(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
+func rebootBlocker(p *know.Pass, r model.LockReason, maxAge time.Duration) (model.Verdict, bool) {
 	if why, blocked := lock.Blocker(p, maxAge); blocked {
 		return why, true
 	}
 	if why, blocked := restart.Blocker(p, maxAge); blocked {
+		return why, true
+	}
+	if why, blocked := restart.KeptOut(p); blocked && r != model.LockForOperator {
 		return why, true
 	}
 	// Do not check the leader while the pre-reboot scripts run. Otherwise a short election would
@@ -229,6 +232,9 @@ func lastCheck(p *know.Pass, w rebootCause) (model.Verdict, bool) {
 		return ver, true
 	}
 	if ver, blocked := restart.Blocker(p, p.Config.FreshWithin); blocked {
+		return ver, true
+	}
+	if ver, blocked := restart.KeptOut(p); blocked {
 		return ver, true
 	}
 	if ver, due := verify.AtStop(p); due {

@@ -70,6 +70,9 @@ func Refusal(p *know.Pass) say.Text {
 	if ver, _ := Obstacle(p); ver.Reason == model.ChangeUnsafe {
 		return refusalText(ver)
 	}
+	if ver, blocked := restartKeptOut(p); blocked {
+		return refusalText(ver)
+	}
 	if ver, small := lock.TooSmall(p); small && p.HasList {
 		return refusalText(ver)
 	}
@@ -182,6 +185,13 @@ func othersFirst(p *know.Pass) string {
 // blocker returns why this node's member must not restart now. It returns false if it can.
 func blocker(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	if ver, blocked := Blocker(p, maxAge); blocked {
+		return ver, true
+	}
+	if ver, blocked := restartKeptOut(p); blocked {
+		// The operator can have replaced the file just before the request.
+		if f := p.View.Certificates; f.Known() && !know.ReadSince(p, model.SourceCertificates, f, p.State.Change.RequestSeen) {
+			return model.Verdict{Reason: model.HealthUnknown, Detail: "reading the certificates again"}, true
+		}
 		return ver, true
 	}
 	return lock.Blocker(p, maxAge)

@@ -24,6 +24,23 @@ func Blocker(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	return Obstacle(p)
 }
 
+// KeptOut returns why this node must not restart etcd or reboot: a certificate would keep its member out. It is no part of
+// [Blocker] and [Obstacle], because an operator takes the lock to renew it, and a correction is for a member that is out.
+func KeptOut(p *know.Pass) (model.Verdict, bool) {
+	if why := p.KeptOutBy(); why != "" {
+		return unsafe("the member would not return, because %s: replace it", why)
+	}
+	return model.Verdict{}, false
+}
+
+// restartKeptOut is like KeptOut, but wrong certificates never block the way back to plain text.
+func restartKeptOut(p *know.Pass) (model.Verdict, bool) {
+	if t := p.View.Change.Value.TLS; t.Goal != 0 && t.Goal < max(t.Runs, t.Next) {
+		return model.Verdict{}, false
+	}
+	return KeptOut(p)
+}
+
 func readingUnit(p *know.Pass) model.Verdict {
 	return model.Verdict{Reason: model.HealthUnknown, Detail: strings.TrimSuffix("reading etcd's unit again: "+p.View.Change.Err, ": "), Tasks: []model.Task{model.PollFast{}}}
 }

@@ -93,6 +93,8 @@ type Facts struct {
 	Settings, Lacks []string
 	// JoinObstacles describe why this node could not start a new member.
 	JoinObstacles []string
+	// UnfitCA is why the CA cannot issue this node's certificates, or nil.
+	UnfitCA error
 	// Store is why this node cannot use the backup store, or nil.
 	Store error
 	// Encryption is zero if Store is set.
@@ -179,6 +181,9 @@ func (f Facts) addMemberFindings(add func(word string, failed bool, format strin
 	}
 	for _, text := range f.Settings {
 		add(WarnEtcdSettings, false, "%s", text)
+	}
+	if f.UnfitCA != nil {
+		add(model.WarnCertificateInvalid, true, "%v", f.UnfitCA)
 	}
 	if f.Store != nil {
 		add(model.WarnBackupFailing, true, "this node cannot use the backup store: %v", f.Store)

@@ -14,6 +14,12 @@
 //  2. Install certificates from the new CA.
 //  3. Install a CA file with only the new CA, and restart etcd.
 //
+// # One judge
+//
+// [Verify] judges each certificate as the other side of a connection would: those of servers, this node's files,
+// those of etcd's next start, and each one that package issuer creates. The Set uses a file with such a flaw, as
+// etcd does, and [Set.Certificates] reports it.
+//
 // # Host names
 //
 // The agent connects to IP addresses, and a server's certificate must be valid for the address. It

@@ -112,8 +112,10 @@ func (s *Set) HasOtherCAs(ctx context.Context, dial Dial, serverURL string) (boo
 	if err != nil {
 		return false, err
 	}
-	//lint:ignore SA1019 Subjects is incomplete only for the pool of the system
-	inFile := roots.Subjects()
+	var inFile [][]byte
+	for _, c := range roots {
+		inFile = append(inFile, c.RawSubject)
+	}
 	slices.SortFunc(inFile, bytes.Compare)
 	slices.SortFunc(h.CAs, bytes.Compare)
 	if !slices.EqualFunc(inFile, h.CAs, bytes.Equal) {
@@ -122,7 +124,7 @@ func (s *Set) HasOtherCAs(ctx context.Context, dial Dial, serverURL string) (boo
 	return h.Refused && s.acceptsOwnCertificate(roots), nil
 }
 
-func (s *Set) acceptsOwnCertificate(roots *x509.CertPool) bool {
+func (s *Set) acceptsOwnCertificate(roots []*x509.Certificate) bool {
 	if s.files.Cert == "" {
 		return false
 	}
@@ -130,12 +132,6 @@ func (s *Set) acceptsOwnCertificate(roots *x509.CertPool) bool {
 	if err != nil {
 		return false
 	}
-	opts := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
-	for _, der := range pair.Certificate[1:] {
-		if c, err := x509.ParseCertificate(der); err == nil {
-			opts.Intermediates.AddCert(c)
-		}
-	}
-	_, err = pair.Leaf.Verify(opts)
-	return err == nil
+	_, flaw := Verify(ChainOf(pair), Demand{CAs: roots, Usage: ForClient, Now: time.Now()})
+	return flaw == nil
 }

@@ -2,7 +2,6 @@ package certs
 
 import (
 	"crypto/x509"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -85,19 +84,6 @@ func (s *Set) Rejections() (out []Rejection) {
 		}
 	}
 	return out
-}
-
-// NotValidFor describes why this node's certificate is not valid for its address. It returns "" if
-// the certificate is valid for the address, or cannot be read. A nil Set has no certificate.
-func (s *Set) NotValidFor(address string) string {
-	if s == nil || s.files.Cert == "" {
-		return ""
-	}
-	pair, err := s.currentPair()
-	if err != nil || pair.Leaf.VerifyHostname(address) == nil {
-		return ""
-	}
-	return fmt.Sprintf("the certificate %s %s, but not for the node's address %s", s.files.Cert, validFor(pair.Leaf), address)
 }
 
 // validFor describes the first names and addresses of a certificate.

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,13 +30,13 @@ type Set struct {
 	rejected rejections
 	use      atomic.Int32
 
-	mu            sync.Mutex
-	ca            file
-	cert          file
-	key           file
-	roots         *x509.CertPool
-	rootsNotAfter time.Time // when the last of the CAs expires
-	pair          *tls.Certificate
+	mu     sync.Mutex
+	ca     file
+	cert   file
+	key    file
+	roots  []*x509.Certificate
+	demand Demand // see Expect
+	pair   *tls.Certificate
 	// rootsErr and pairErr describe why the current files cannot be used. They are empty if the files
 	// are valid.
 	rootsErr, pairErr string
@@ -56,7 +57,7 @@ func New(f Files, log *slog.Logger) (*Set, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &Set{files: f, log: log, ca: file{path: f.CA}, cert: file{path: f.Cert}, key: file{path: f.Key}}, nil
+	return &Set{files: f, log: log, demand: Demand{Usage: ForClient, OtherCAs: true}, ca: file{path: f.CA}, cert: file{path: f.Cert}, key: file{path: f.Key}}, nil
 }
 
 // ExpectIssue tells the Set that the agent issues its files. A request before the first issue then causes no
@@ -103,7 +104,7 @@ func (s *Set) Server() *tls.Config {
 				SessionTicketsDisabled: true,
 				Certificates:           []tls.Certificate{*pair},
 				ClientAuth:             tls.RequireAndVerifyClientCert,
-				ClientCAs:              roots,
+				ClientCAs:              poolOf(roots),
 				NextProtos:             []string{"http/1.1"},
 			}, nil
 		},
@@ -119,54 +120,26 @@ func (s *Set) verify(cs tls.ConnectionState, host string) error {
 		return errors.New("tls: the server presents no certificate")
 	}
 	leaf := cs.PeerCertificates[0]
-	opts := x509.VerifyOptions{Roots: roots, DNSName: s.names.expected(leaf, host), Intermediates: x509.NewCertPool()}
-	for _, c := range cs.PeerCertificates[1:] {
-		opts.Intermediates.AddCert(c)
-	}
-	_, err = leaf.Verify(opts)
-	if err == nil {
+	_, flaw := Verify(cs.PeerCertificates, Demand{CAs: roots, Usage: ForServer, Host: s.names.expected(leaf, host), Now: time.Now()})
+	if flaw == nil {
 		s.rejected.set(host, Rejection{})
 		return nil
 	}
-	why := s.rejection(host, leaf, err)
+	why := Rejection{Host: host, Flaw: flaw.Against(s.files.CA), Early: flaw.Kind == Early, UnknownCA: flaw.Kind == UnknownCA}
+	switch flaw.Kind {
+	case Early:
+		why.Hint = "; a clock is wrong, there or here"
+	case Expired:
+		why.Hint = "; renew it there"
+	case WrongHost:
+		why.Flaw = validFor(leaf) + ", but not for this host"
+	}
 	s.rejected.set(host, why)
-	return fmt.Errorf("%s: %w", why, err)
+	return fmt.Errorf("%s: %w", why, flaw.Cause)
 }
-
-// rejection describes why the verification of a server's certificate has failed with err.
-func (s *Set) rejection(host string, leaf *x509.Certificate, err error) Rejection {
-	r := Rejection{Host: host, Flaw: "is not valid"}
-	var invalid x509.CertificateInvalidError
-	switch {
-	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && time.Now().Before(invalid.Cert.NotBefore):
-		r.Flaw, r.Hint, r.Early = "is not valid before "+date(invalid.Cert.NotBefore), "; a clock is wrong, there or here", true
-	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert == leaf:
-		r.Flaw, r.Hint = invalidReason(leaf.NotBefore, leaf.NotAfter, time.Now()), "; renew it there"
-	case errors.As(err, new(x509.UnknownAuthorityError)):
-		r.Flaw, r.UnknownCA = "is not from a CA in "+s.files.CA, true
-	case errors.As(err, new(x509.HostnameError)):
-		r.Flaw = validFor(leaf) + ", but not for this host"
-	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-		r.Flaw = "is not valid for servers"
-	}
-	return r
-}
-
-// invalidReason returns why a certificate is not valid now, or "" if it is valid.
-func invalidReason(from, to, now time.Time) string {
-	switch {
-	case now.After(to):
-		return "expired on " + date(to)
-	case now.Before(from):
-		return "is not valid before " + date(from)
-	}
-	return ""
-}
-
-func date(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
 
 // currentCAs returns the CAs in the CA file. If the file is invalid, it returns the last valid CAs.
-func (s *Set) currentCAs() (*x509.CertPool, error) {
+func (s *Set) currentCAs() ([]*x509.Certificate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.readRootsLocked()
@@ -185,10 +158,10 @@ func (s *Set) readRootsLocked() {
 		s.setProblem(&s.rootsErr, fmt.Sprintf("cannot read CA file: %v", err), s.roots != nil)
 		return
 	}
-	pool, last, err := parseRoots(s.ca.data)
+	roots, err := parseRoots(s.ca.data)
 	note := ""
 	if err != nil {
-		pool, last, err = parseRoots(plainPEM(s.ca.data))
+		roots, err = parseRoots(plainPEM(s.ca.data))
 		note = s.ca.notPlain()
 	}
 	if err != nil {
@@ -196,38 +169,36 @@ func (s *Set) readRootsLocked() {
 		return
 	}
 	s.setNote(&s.rootsNote, note)
-	s.roots, s.rootsNotAfter = pool, last
+	s.roots = roots
 	s.setProblem(&s.rootsErr, "", true)
 }
 
 // parseRoots parses a CA file. It returns an error for any invalid block, because the file may be
 // incomplete.
-func parseRoots(data []byte) (pool *x509.CertPool, last time.Time, err error) {
-	pool = x509.NewCertPool()
+func parseRoots(data []byte) (roots []*x509.Certificate, err error) {
 	ends := bytes.Count(data, []byte("-----END "))
 	for n := 0; ; n++ {
 		var block *pem.Block
 		block, data = pem.Decode(data)
 		switch {
 		case block == nil && n == 0:
-			return nil, last, errors.New("contains no certificate")
+			return nil, errors.New("contains no certificate")
 		case block == nil && bytes.Contains(data, []byte("-----BEGIN")):
-			return nil, last, errors.New("the last certificate is incomplete")
+			return nil, errors.New("the last certificate is incomplete")
 		case block == nil && n != ends:
-			return nil, last, fmt.Errorf("only %d of %d certificates are valid", n, ends) // pem.Decode skips invalid blocks
+			return nil, fmt.Errorf("only %d of %d certificates are valid", n, ends) // pem.Decode skips invalid blocks
 		case block == nil:
-			return pool, last, nil
+			return roots, nil
 		}
 		if block.Type != "CERTIFICATE" {
-			return nil, last, fmt.Errorf("contains a %s: must contain only certificates", block.Type)
+			return nil, fmt.Errorf("contains a %s: must contain only certificates", block.Type)
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, last, err
+			return nil, err
 		}
-		pool.AddCert(c)
-		if c.NotAfter.After(last) {
-			last = c.NotAfter
+		if !slices.ContainsFunc(roots, c.Equal) {
+			roots = append(roots, c)
 		}
 	}
 }

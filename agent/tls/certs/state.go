@@ -1,36 +1,95 @@
 package certs
 
 import (
+	"crypto/x509"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
 )
 
-// Certificate is the state of one certificate file or CA file.
-type Certificate struct {
-	File string
-	// NotAfter is when the certificate in use expires. For a CA file, it is when the last of the
-	// CAs expires. It is zero if there has never been a valid file.
-	NotAfter time.Time
-	// Problem describes why the current file cannot be used. It is empty if the file is valid.
-	Problem string
+// StateOf describes a file, from the results of [Verify]. An expired chain shows only in its end.
+func StateOf(file, caFile string, chain Chain, flaw *Flaw) model.Certificate {
+	end := chain.FirstToEnd()
+	c := model.Certificate{File: file, NotAfter: end.NotAfter, Lifetime: end.NotAfter.Sub(end.NotBefore)}
+	if end.NotAfter.Before(chain[0].NotAfter) {
+		c.EndsWith = end.Subject.String()
+	}
+	if flaw != nil && flaw.Kind != Expired {
+		c.Refused, c.Early = flaw.Against(caFile), flaw.Kind == Early
+	}
+	return c
 }
 
-// Certificates returns the current state of the files.
-func (s *Set) Certificates() []Certificate {
+// Expect says how the other side judges the Set's own certificate. Without it, that is as a client's, by CAs that
+// can differ from those of the Set. It returns the Set, which can be nil.
+func (s *Set) Expect(u Usage) *Set {
+	if s != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.demand = Demand{Usage: u}
+	}
+	return s
+}
+
+// verifyOwnLocked judges the pair in use, which must exist.
+func (s *Set) verifyOwnLocked(host string) (Chain, *Flaw) {
+	d := s.demand
+	d.CAs, d.OtherCAs, d.Host, d.Now = s.roots, d.OtherCAs || s.roots == nil, host, time.Now()
+	return Verify(ChainOf(s.pair), d)
+}
+
+// Certificates returns the current state of the files, with the CA file first. That file ends with the CA of the
+// Set's own certificate, or else with its last one.
+func (s *Set) Certificates() []model.Certificate {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.certificatesLocked()
+}
+
+func (s *Set) certificatesLocked() []model.Certificate {
+	s.readRootsLocked()
+	ca, own := model.Certificate{File: s.files.CA}, model.Certificate{File: s.files.Cert}
+	if s.roots != nil {
+		last := slices.MaxFunc(s.roots, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		ca = StateOf(ca.File, "", Chain{last}, nil)
+	}
+	if ca.Problem = s.rootsErr; own.File == "" {
+		return []model.Certificate{ca}
+	}
+	if s.readPairLocked(); s.pair != nil {
+		chain, flaw := s.verifyOwnLocked("")
+		own = StateOf(own.File, ca.File, chain, flaw)
+		if top := chain[len(chain)-1:]; slices.ContainsFunc(s.roots, top[0].Equal) {
+			ca = StateOf(ca.File, "", top, nil)
+		}
+	}
+	ca.Problem, own.Problem = s.rootsErr, s.pairErr
+	return []model.Certificate{ca, own}
+}
+
+// WhyRefused describes why the other side would refuse the Set's own certificate at this node's address, and says
+// whether it only lacks that address. It returns "" also if the certificate cannot be read, and for a nil Set.
+func (s *Set) WhyRefused(address string) (why string, lacksAddress bool) {
+	if s == nil || s.files.Cert == "" {
+		return "", false
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.readRootsLocked()
-	out := []Certificate{{File: s.files.CA, NotAfter: s.rootsNotAfter, Problem: s.rootsErr}}
-	if s.files.Cert != "" {
-		s.readPairLocked()
-		c := Certificate{File: s.files.Cert, Problem: s.pairErr}
-		if s.pair != nil {
-			c.NotAfter = s.pair.Leaf.NotAfter
-		}
-		out = append(out, c)
+	if s.readPairLocked(); s.pair == nil {
+		return "", false
 	}
-	return out
+	switch chain, flaw := s.verifyOwnLocked(address); {
+	case flaw == nil:
+		return "", false
+	case flaw.Kind == WrongHost:
+		return fmt.Sprintf("the certificate %s %s, but not for the node's address %s", s.files.Cert, validFor(chain[0]), address), true
+	default:
+		return "the certificate " + s.files.Cert + " " + flaw.Against(s.files.CA), false
+	}
 }
 
 // Explain adds the known problems of this node's own files to the error of a connection.
@@ -50,27 +109,16 @@ func (s *Set) ownProblems(now time.Time) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var wrong []string
-	s.readRootsLocked()
-	if s.rootsErr != "" {
-		wrong = append(wrong, s.rootsErr)
-	} else if now.After(s.rootsNotAfter) {
-		wrong = append(wrong, fmt.Sprintf("all CAs in %s have expired, the last on %s", s.files.CA, date(s.rootsNotAfter)))
-	}
-	if s.files.Cert != "" {
-		s.readPairLocked()
-		if s.pairErr != "" {
-			wrong = append(wrong, s.pairErr)
-		}
-		if s.pair != nil {
-			if v := invalidReason(s.pair.Leaf.NotBefore, s.pair.Leaf.NotAfter, now); v != "" {
-				wrong = append(wrong, fmt.Sprintf("the node's certificate %s %s: renew it, no restart is needed", s.files.Cert, v))
-			}
+	for i, c := range s.certificatesLocked() {
+		wrong = append(wrong, c.Problem)
+		switch hasExpired := c.HasExpired(now); {
+		case hasExpired && i == 0:
+			wrong = append(wrong, fmt.Sprintf("the CA in %s expired on %s", c.File, date(c.NotAfter)))
+		case hasExpired:
+			wrong = append(wrong, fmt.Sprintf("the node's certificate %s expired on %s: renew it, no restart is needed", c.File, date(c.NotAfter)))
+		case c.Refused != "":
+			wrong = append(wrong, fmt.Sprintf("the node's certificate %s %s: renew it, no restart is needed", c.File, c.Refused))
 		}
 	}
-	for _, note := range []string{s.rootsNote, s.pairNote} {
-		if note != "" {
-			wrong = append(wrong, note)
-		}
-	}
-	return strings.Join(wrong, "; ")
+	return strings.Join(slices.DeleteFunc(append(wrong, s.rootsNote, s.pairNote), func(text string) bool { return text == "" }), "; ")
 }

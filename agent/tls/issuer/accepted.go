@@ -63,9 +63,10 @@ func (a *authority) stillAccepted() []*x509.Certificate {
 // returns, even if the store still has it. A new node accepts all of them.
 func (a *authority) keptBy(content []byte) []*x509.Certificate {
 	known := inFile(content)
-	kept := upToLast(a.stillAccepted(), known)
+	old := a.trusted(a.stillAccepted(), content)
+	kept := upToLast(old, known)
 	if len(kept) == 0 && a.issuer != nil && !known(a.issuer) {
-		return a.stillAccepted()
+		return old
 	}
 	return kept
 }
@@ -123,10 +124,12 @@ func (a *authority) checkAgainst(current []byte, now time.Time) error {
 }
 
 // updateCAFile writes the CAs of the store and the replaced ones in old to CAFile, unless the file is already
-// correct. It returns the content.
-func (i *Issuer) updateCAFile(ca *authority, current []byte, old []*x509.Certificate) ([]byte, error) {
-	content, change := slices.Concat(ca.acceptedCAs, encode(certBlock, old)), ca.change()
-	change.Kept, change.AcceptsOld = old, len(old) > 0
+// correct. Of the ancestors, it writes only those in last. It returns the content.
+func (i *Issuer) updateCAFile(ca *authority, current, last []byte, old []*x509.Certificate) ([]byte, error) {
+	change := ca.change()
+	change.Accepted, change.Kept, change.AcceptsOld = ca.trusted(ca.certs, last), old, len(old) > 0
+	content := encode(certBlock, slices.Concat(change.Accepted, old))
+	ca.trustsAncestor = slices.ContainsFunc(change.Accepted, ca.isAncestor)
 	if !bytes.Equal(current, content) {
 		// The copy is first, because a CA that only the file has counts as ended.
 		if err := i.saveCopy(content); err != nil {
@@ -168,7 +171,7 @@ func (i *Issuer) KeepOldCAs(id string, needed func(*x509.Certificate) bool) erro
 		return errors.New("this node has no certificates of the new CA yet")
 	}
 	current, _ := smallfile.Read(i.cfg.CAFile, smallfile.MaxText) // a file that cannot be read is written again
-	content, err := i.updateCAFile(&stored, current, upToLast(i.Change().Kept, needed))
+	content, err := i.updateCAFile(&stored, current, i.lastAccepted(current), upToLast(i.Change().Kept, needed))
 	if err == nil && i.acceptedCAs != nil {
 		i.acceptedCAs = content
 	}

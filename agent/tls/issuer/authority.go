@@ -11,7 +11,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -41,7 +40,7 @@ const PeerName = "quorumd-peer"
 // certificates.
 type authority struct {
 	store Store
-	// acceptedCAs has the certificates of all CAs, in PEM. It is the content of each node's CA file.
+	// acceptedCAs has the certificates of all CAs, in PEM, as an application trusts them. A node omits the ancestors.
 	acceptedCAs []byte
 	certs       []*x509.Certificate
 	// issuer and key are the certificate and the private key of the CA that issues certificates. Both
@@ -51,25 +50,31 @@ type authority struct {
 	// old are the CAs that [Replace] has replaced, until [ForgetOld]. links has the cross-signed
 	// certificates of this CA and of the ones before it, with the newest first.
 	old, links []*x509.Certificate
+	// trustsAncestor reports whether this node still accepts an ancestor of the CA.
+	trustsAncestor bool
 }
 
 // newAuthority creates a CA, and returns the content for the SSM parameter.
-func newAuthority(now time.Time) (string, error) { return newNamedAuthority(caName(now), now) }
+func newAuthority(now time.Time) (string, error) {
+	return newNamedAuthority(pkix.Name{CommonName: caName(now)}, now)
+}
 
-func newNamedAuthority(name string, now time.Time) (string, error) {
-	a, err := createAuthority(pkix.Name{CommonName: name}, now)
+func newNamedAuthority(subject pkix.Name, now time.Time) (string, error) {
+	a, err := createAuthority(subject, nil, now)
 	if err != nil {
 		return "", err
 	}
 	return a.text()
 }
 
-func createAuthority(subject pkix.Name, now time.Time) (*authority, error) {
+// createAuthority creates a CA that may sign the same names as the CAs in limits.
+func createAuthority(subject pkix.Name, limits []*x509.Certificate, now time.Time) (*authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
 	}
 	template := caTemplate(subject, now, now.Add(caLife))
+	limitLike(template, limits)
 	ca, err := sign(template, template, key.Public(), key)
 	if err != nil {
 		return nil, err
@@ -215,29 +220,6 @@ func parseKey(block *pem.Block) (crypto.Signer, error) {
 	return signer, nil
 }
 
-// leaf describes a certificate to issue.
-type leaf struct {
-	name  string   // common name
-	units []string // organizational units
-	ips   []net.IP
-	hosts []string
-	life  time.Duration
-	// clientOnly reports whether the certificate is only for a client, and not for a server.
-	clientOnly bool
-}
-
-// add makes the certificate valid for further DNS names and IP addresses. Clients compare an address
-// only with the addresses of a certificate, never with its DNS names.
-func (l *leaf) add(hosts ...string) {
-	for _, host := range hosts {
-		if ip := net.ParseIP(host); ip == nil {
-			l.hosts = append(l.hosts, host)
-		} else if !slices.ContainsFunc(l.ips, ip.Equal) {
-			l.ips = append(l.ips, ip)
-		}
-	}
-}
-
 // canIssue returns an error if the CA cannot issue a certificate now.
 func (a *authority) canIssue(now time.Time) error {
 	_, inFile := a.store.(File)
@@ -250,38 +232,6 @@ func (a *authority) canIssue(now time.Time) error {
 		return fmt.Errorf("the CA is not valid before %s, but this machine's clock shows %s: start its NTP client", date(a.issuer.NotBefore), date(now))
 	}
 	return nil
-}
-
-// issue returns a new certificate with its key, as the content of one file. So a renewal replaces
-// both in one step. The links follow the certificate, for all that trust only an earlier CA.
-func (a *authority) issue(l leaf, now time.Time) ([]byte, error) {
-	if err := a.canIssue(now); err != nil {
-		return nil, err
-	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	c := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: l.name, OrganizationalUnit: l.units},
-		NotBefore: now.Add(-backdate), NotAfter: now.Add(l.life),
-		KeyUsage:    x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-		IPAddresses: l.ips, DNSNames: l.hosts,
-	}
-	// Nodes also use a server's certificate as a client certificate, for connections to other nodes.
-	if !l.clientOnly {
-		c.ExtKeyUsage = append(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
-	}
-	if a.issuer.NotAfter.Before(c.NotAfter) {
-		c.NotAfter = a.issuer.NotAfter
-	}
-	der, err := x509.CreateCertificate(rand.Reader, c, a.issuer, &key.PublicKey, a.key)
-	if err != nil {
-		return nil, err
-	}
-	private, err := keyPEM(key)
-	return slices.Concat(certPEM(der), encode(certBlock, a.validLinks(now)), private), err
 }
 
 // The types of the PEM blocks with certificates. Earlier releases refuse a store with one of the last two,

@@ -3,12 +3,12 @@ package issuer
 import (
 	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"slices"
 
 	"github.com/quorumd/quorumd/agent/host/durable"
 	"github.com/quorumd/quorumd/agent/host/smallfile"
+	"github.com/quorumd/quorumd/agent/tls/certs"
 )
 
 // This file keeps an ended CA ended when the node's files go back in time.
@@ -64,7 +64,7 @@ func (i *Issuer) noteSave(err error) {
 // WithEndedCA returns the path of the node's CA file if it has a CA that the node has ended, or else "".
 // copyFile is Config.CopyFile.
 func WithEndedCA(copyFile string) string {
-	if c := loadCopy(copyFile); c.hasEnded(certificatesIn(readOrNil(c.CAFile))) {
+	if c := loadCopy(copyFile); c.hasEnded(certs.Parse(readOrNil(c.CAFile))) {
 		return c.CAFile
 	}
 	return ""
@@ -79,7 +79,7 @@ func (c savedCopy) hasEnded(cas []*x509.Certificate) bool {
 	// An earlier release replaces the CA without a new copy, and state_dir can go back in time, too.
 	copyIsOlder := false
 	for path, pair := range c.Pairs {
-		saved, present := certificatesIn([]byte(pair)), certificatesIn(readOrNil(path))
+		saved, present := certs.Parse([]byte(pair)), certs.Parse(readOrNil(path))
 		if slices.ContainsFunc(saved, func(link *x509.Certificate) bool { return isSignedByOneOf(link, others) }) {
 			return true // this proof needs no clock
 		}
@@ -102,7 +102,7 @@ func (i *Issuer) repair() error {
 	}
 	// Without a rollback, a missing file is an operator's request to begin again with the store.
 	isFromBeforeFirstIssue := len(current) == 0 && i.cfg.CheckStore() != nil
-	if !isFromBeforeFirstIssue && !c.hasEnded(certificatesIn(current)) {
+	if !isFromBeforeFirstIssue && !c.hasEnded(certs.Parse(current)) {
 		return nil
 	}
 	for _, t := range i.targets() {
@@ -130,7 +130,7 @@ func (i *Issuer) lastAccepted(current []byte) []byte {
 
 // checkNewCAs keeps a store that has gone back from adding a CA. Only an operator may do that.
 func (i *Issuer) checkNewCAs(ca *authority, accepted []byte) error {
-	if added := slices.DeleteFunc(slices.Clone(ca.certs), inFile(accepted)); len(added) == 0 {
+	if added := slices.DeleteFunc(ca.trusted(ca.certs, accepted), inFile(accepted)); len(added) == 0 {
 		return nil
 	}
 	return i.cfg.CheckStore()
@@ -142,14 +142,4 @@ func readOrNil(path string) []byte {
 		return nil
 	}
 	return data
-}
-
-// certificatesIn skips all that is no certificate.
-func certificatesIn(data []byte) (all []*x509.Certificate) {
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			all = append(all, c)
-		}
-	}
-	return all
 }

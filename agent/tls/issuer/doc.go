@@ -20,6 +20,9 @@
 //     too long. The agent then replaces it.
 //  8. On the platform static, the CA and its key are in a [File] on each node instead. An agent never
 //     creates or changes that file. It knows no other clock, so it only checks that the CA is valid.
+//  9. Each certificate is verified before it is used. It omits the names of loopback if the CA may not sign them.
+//  10. The ancestors of the CA admit no client. Only a node whose file has one from an earlier release keeps it, until
+//     the store loses it. A node that joins such a cluster gets it with [Issuer.AcceptAncestors].
 //
 // # A new CA
 //

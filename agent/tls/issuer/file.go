@@ -2,6 +2,7 @@ package issuer
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -77,8 +78,8 @@ func (f File) Lock() (io.Closer, error) {
 	return dir, nil // some network file systems have no locks, and the agents are safe without one
 }
 
-// Load returns the content of the file, or an error if an agent could not issue certificates with it.
-func (f File) Load(ctx context.Context, now time.Time) (string, error) {
+// Load returns the content of the file, or an error if an agent could not issue certificates for these hosts with it.
+func (f File) Load(ctx context.Context, hosts []string, now time.Time) (string, error) {
 	text, err := f.Read(ctx)
 	if err != nil {
 		return "", err
@@ -87,7 +88,7 @@ func (f File) Load(ctx context.Context, now time.Time) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return text, ca.canIssue(now)
+	return text, cmp.Or(ca.canIssue(now), ca.tryHosts(hosts, now))
 }
 
 // CheckFor returns an error unless a member that accepts the CAs in caFile would switch to this file.
@@ -100,12 +101,7 @@ func (f File) CheckFor(ctx context.Context, caFile string, now time.Time) error 
 	if err != nil {
 		return err
 	}
-	return ca.checkAgainst(current, now)
-}
-
-// NewCA returns the content of a [File] with a new CA for a cluster.
-func NewCA(cluster string, now time.Time) (string, error) {
-	return newNamedAuthority(caName(now)+" for "+cluster, now)
+	return cmp.Or(ca.checkAgainst(current, now), ca.tryHosts(nil, now))
 }
 
 // describe names a store in messages.

@@ -12,7 +12,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -21,6 +20,7 @@ import (
 	"github.com/quorumd/quorumd/agent/host/durable"
 	"github.com/quorumd/quorumd/agent/host/smallfile"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/tls/certs"
 )
 
 // Config configures an [Issuer]. GatewayFile, Group, Hosts, Names, CopyFile, CheckStore, View and Log are optional. With a [File],
@@ -168,14 +168,17 @@ type target struct {
 	leaf leaf
 }
 
+func (c Config) ownHosts() []string { return append([]string{c.Address.String()}, c.Hosts...) }
+
+// ServerHosts returns each name and address that the CA must be allowed to sign for this node.
+func (c Config) ServerHosts() []string { return append(c.ownHosts(), c.Names...) }
+
 func (i *Issuer) targets() []target {
 	c := i.cfg
-	own := append([]string{c.Address.String(), "127.0.0.1"}, c.Hosts...)
-	server, peer := leaf{name: NodeName, hosts: []string{"localhost"}, life: c.Life}, leaf{name: PeerName, life: c.Life}
-	server.add(slices.Concat(own, c.Names)...)
+	server := leaf{name: NodeName, hosts: c.ServerHosts(), spare: loopback, life: c.Life}
 	// The peer certificate contains no names that other machines share. etcd looks up each name, and
 	// accepts the certificate from each address that it finds.
-	peer.add(own...)
+	peer := leaf{name: PeerName, hosts: c.ownHosts(), spare: loopback[:1], life: c.Life}
 	all := []target{{c.ServerFile, server}, {c.PeerFile, peer}}
 	if c.GatewayFile != "" {
 		// This certificate has no common name, because etcd takes that name for the user of each request that
@@ -202,7 +205,7 @@ func (i *Issuer) renew(ctx context.Context, now time.Time, due map[string]string
 	}
 	err := i.followStore(ctx, now, due, ask)
 	// The files count even if the store fails, because an earlier release has left no copy.
-	if cas := readOrNil(i.cfg.CAFile); len(certificatesIn(cas)) > 0 && (err == nil || loadCopy(i.cfg.CopyFile).CAs == "") {
+	if cas := readOrNil(i.cfg.CAFile); len(certs.Parse(cas)) > 0 && (err == nil || loadCopy(i.cfg.CopyFile).CAs == "") {
 		i.noteSave(i.saveCopy(cas))
 	}
 	return err
@@ -229,7 +232,7 @@ func (i *Issuer) followStore(ctx context.Context, now time.Time, due map[string]
 	if err := cmp.Or(i.checkNewCAs(ca, last), i.check(ca, current, now)); err != nil {
 		return err
 	}
-	accepted, err := i.updateCAFile(ca, current, ca.keptBy(last))
+	accepted, err := i.updateCAFile(ca, current, last, ca.keptBy(last))
 	if err != nil {
 		return err
 	}
@@ -241,7 +244,7 @@ func (i *Issuer) followStore(ctx context.Context, now time.Time, due map[string]
 		}
 	}
 	i.acceptedCAs = accepted
-	if ca.issuer != nil && ca.issuer.NotAfter.Sub(now) < model.CAExpiresSoon {
+	if ca.issuer != nil && certs.StateOf("", "", certs.Chain{ca.issuer}, nil).IsDue(now, model.CAExpiresSoon) {
 		i.cfg.Log.Warn("the CA expires within a year; replace it (docs/tls.md, Replace the CA)", "expires", date(ca.issuer.NotAfter))
 	}
 	return nil
@@ -249,9 +252,9 @@ func (i *Issuer) followStore(ctx context.Context, now time.Time, due map[string]
 
 // dueFiles returns the files whose certificates must be replaced, with the reason for each file.
 func (i *Issuer) dueFiles(now time.Time) map[string]string {
-	due := map[string]string{}
+	due, cas := map[string]string{}, certs.Parse(readOrNil(i.cfg.CAFile))
 	for _, t := range i.targets() {
-		if why := t.whyDue(now); why != "" {
+		if why := cmp.Or(t.whyDue(now), t.whyRefused(cas, now)); why != "" {
 			due[t.file] = why
 		} else if !i.hasGroup(t.file) {
 			due[t.file] = "etcd's group cannot read it"
@@ -364,6 +367,18 @@ func (t target) otherIssuer(ca *authority) string {
 	return ""
 }
 
+// whyRefused returns why a node with these CAs refuses the certificate in the file, or "".
+func (t target) whyRefused(cas []*x509.Certificate, now time.Time) string {
+	chain := certs.Parse(readOrNil(t.file))
+	if chain == nil || cas == nil {
+		return "" // both files are written again anyway
+	}
+	if _, flaw := certs.Verify(chain, certs.Demand{CAs: cas, Usage: t.leaf.usage(), Now: now}); flaw != nil {
+		return "it " + flaw.Text
+	}
+	return ""
+}
+
 // whyDue returns why the certificate in the file must be replaced, or "".
 func (t target) whyDue(now time.Time) string {
 	c, err := t.read()
@@ -372,7 +387,7 @@ func (t target) whyDue(now time.Time) string {
 	}
 	life := c.NotAfter.Sub(c.NotBefore) - backdate
 	switch left := c.NotAfter.Sub(now); {
-	case c.Subject.CommonName != t.leaf.name, !slices.EqualFunc(c.IPAddresses, t.leaf.ips, net.IP.Equal), !slices.Equal(c.DNSNames, t.leaf.hosts):
+	case !t.leaf.describes(c):
 		return "the names have changed"
 	case now.Before(c.NotBefore), left > t.leaf.life+backdate:
 		return "it is not valid yet, or it is valid for too long"

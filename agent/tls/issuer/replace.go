@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/tls/certs"
 )
 
 // maxLinks is through how many replacements a client can keep its CA. With more, the store would not fit
@@ -30,6 +32,8 @@ type Change struct {
 	CA *x509.Certificate
 	// Accepted are the CAs that a node accepts after the replacement.
 	Accepted []*x509.Certificate
+	// Ancestors have only signed another CA of the store.
+	Ancestors []*x509.Certificate
 	// Old are the replaced CAs that the store still has, with the newest first. Kept are those that this
 	// node's CA file has, and AcceptsOld reports whether there is one.
 	Old, Kept  []*x509.Certificate
@@ -77,7 +81,8 @@ func (c Change) Code() string {
 func (a *authority) isReplacement() bool { return len(a.old)+len(a.links) > 0 }
 
 func (a *authority) change() Change {
-	return Change{CA: a.issuer, Accepted: a.certs, Old: a.old, IsReplacement: a.isReplacement()}
+	ancestors := slices.DeleteFunc(slices.Concat(a.certs, a.old), func(c *x509.Certificate) bool { return !a.isAncestor(c) })
+	return Change{CA: a.issuer, Accepted: a.trusted(a.certs, nil), Ancestors: ancestors, Old: a.old, IsReplacement: a.isReplacement()}
 }
 
 // Edit is the result of [Replace] and [ForgetOld].
@@ -112,7 +117,7 @@ func Replace(ctx context.Context, store Editable, now time.Time) (Edit, error) {
 	if _, cluster, found := strings.Cut(old.issuer.Subject.CommonName, " for "); found {
 		subject.CommonName += " for " + cluster
 	}
-	next, err := createAuthority(subject, now)
+	next, err := createAuthority(subject, old.pathOf(old.issuer, now), now)
 	if err != nil {
 		return Edit{}, err
 	}
@@ -155,11 +160,24 @@ func (a *authority) linkTo(old *authority, now time.Time) error {
 	if err != nil {
 		return fmt.Errorf("sign the new CA: %w", err)
 	}
-	if old.issuer.MaxPathLenZero {
-		return errors.New("the old CA may not sign another CA, because its path length is 0: replace it by hand (docs/certificates.md, Replace the CA by hand)")
+	if err := a.tryLink(link, old.issuer, now); err != nil {
+		return err
 	}
 	a.links = append([]*x509.Certificate{link}, old.validLinks(now)...)
 	a.links = a.links[:min(len(a.links), maxLinks)]
+	return nil
+}
+
+// tryLink returns an error unless a member that has loaded only the old CA accepts the new certificates.
+func (a *authority) tryLink(link, old *x509.Certificate, now time.Time) error {
+	l := leaf{name: NodeName, spare: loopback, life: time.Hour}
+	pair, err := a.issue(l, now)
+	if err != nil {
+		return err
+	}
+	if _, flaw := certs.Verify(append(certs.Parse(pair), link), certs.Demand{CAs: certs.Chain{old}, Usage: l.usage(), Now: now}); flaw != nil {
+		return fmt.Errorf("the old CA may not sign another CA, for example because its path length is 0 (%v): replace it by hand (docs/certificates.md, Replace the CA by hand)", flaw.Cause)
+	}
 	return nil
 }
 

@@ -1,13 +1,18 @@
 package look
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/tls/issuer"
 	"github.com/quorumd/quorumd/cmd/quorumd/cli"
 )
 
@@ -58,8 +63,8 @@ func configCheckCommand(a *cli.App) *cobra.Command {
 		Use:   "check FILE",
 		Short: "Check a configuration file",
 		Long: `Check a configuration file and list its errors, each with file, line and key. The check
-ignores QUORUMD_ variables and reads nothing else on this machine, so it works on any
-machine.
+ignores QUORUMD_ variables, and works on any machine. It also tries the file of
+certificates.ca, if that is next to FILE or in its place.
 
 The exit code is 2 after an error. It is also 2 after a warning about a setting that cannot
 work as it is written, although the agent starts with such a file.`,
@@ -70,7 +75,7 @@ work as it is written, although the agent starts with such a file.`,
 			return []string{"yaml", "yml"}, cobra.ShellCompDirectiveFilterFileExt
 		},
 	}
-	cmd.RunE = func(_ *cobra.Command, args []string) error {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r, err := cli.LoadConfigFrom(args[0], nil)
 		if err != nil {
 			return err
@@ -83,6 +88,9 @@ work as it is written, although the agent starts with such a file.`,
 		if len(r.Mistakes) > 0 {
 			return cli.UsageError{Err: fmt.Errorf("the agent starts with %s, but the file does not work as it is written", args[0])}
 		}
+		if err := checkCA(cmd.Context(), r.Config, args[0]); err != nil {
+			return cli.UsageError{Err: err}
+		}
 		if !slices.ContainsFunc(slices.Collect(maps.Values(r.From)), func(at config.Origin) bool { return at.Line != 0 }) {
 			a.UI.Say("note: %s sets no key, so all defaults apply", args[0])
 		}
@@ -90,4 +98,18 @@ work as it is written, although the agent starts with such a file.`,
 		return nil
 	}
 	return cmd
+}
+
+// checkCA prefers a CA next to the configuration, because the two are installed together.
+func checkCA(ctx context.Context, c config.Config, configFile string) error {
+	ca := c.Certificates.CA
+	if ca == "" || !c.Platform.Static() {
+		return nil
+	}
+	for _, path := range []string{filepath.Join(filepath.Dir(configFile), filepath.Base(ca)), ca} {
+		if err := issuer.Check(ctx, issuer.File(path), c.CertifiedHosts(), time.Now()); err == nil || errors.As(err, new(issuer.Unfit)) {
+			return err
+		}
+	}
+	return nil // the file is only on the nodes, or only root can read it
 }

@@ -17,7 +17,7 @@ import (
 func CACommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ca",
-		Short: "Replace the CA with which the agents issue the certificates",
+		Short: "Create or replace the CA with which the agents issue the certificates",
 		Long: `Replace the CA before it expires, after a theft of its key, or to revoke a certificate.
 
   1. On your own computer, run 'quorumd ca replace'. Outside AWS, then give each machine
@@ -31,7 +31,7 @@ func CACommand(a *cli.App) *cobra.Command {
 The members accept both CAs until step 3, so you can restart the applications one after
 another. 'quorumd ca status' shows what is left.`,
 	}
-	cmd.AddCommand(caReplaceCommand(a), caStatusCommand(a), caFinishCommand(a), caForgetCommand(a), caCheckCommand(a))
+	cmd.AddCommand(caCreateCommand(a), caReplaceCommand(a), caStatusCommand(a), caFinishCommand(a), caForgetCommand(a), caCheckCommand(a))
 	return cmd
 }
 

@@ -59,6 +59,6 @@ func remove(ctx context.Context, a *cli.App, path, node string) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(a.UI.Out, "%s.\nIf the machine still exists, switch it off, and wipe its disk, because it has etcd's data and keys.\n", cli.Clean(answer))
+	_, err = fmt.Fprintf(a.UI.Out, "%s.\nIf the machine still exists, wipe its disk, because it has etcd's data and keys. To delete only the keys, run there: quorumd uninstall --delete-ca\n", cli.Clean(answer))
 	return err
 }

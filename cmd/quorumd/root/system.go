@@ -19,6 +19,7 @@ var WithoutNode = map[string][]string{
 	"config":         nil,
 	"config check":   nil,
 	"backup new-key": nil,
+	"ca create":      nil,
 	"ca replace":     nil,
 	"ca forget":      nil,
 	"certificate":    {"ca", "parameter"},

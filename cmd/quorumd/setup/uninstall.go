@@ -38,13 +38,16 @@ agent returns. Then it deletes the guard, the agent's units and the program or i
 It ends with a read through this node's member, and prints when etcd's certificates expire.
 
 It refuses while etcd needs the agent, a change of etcd is pending, or a restore is under way.
-It also refuses while this node holds the lock, or cannot read it.`,
+It also refuses while this node holds the lock, or cannot read it.
+
+On a machine that was removed from its cluster, it turns etcd off instead. --delete-ca then
+deletes all keys: the CA, the node's certificates, the backup key and the credentials.`,
 		Example: `  quorumd uninstall
   quorumd uninstall --delete-ca    # if you have a copy of the CA's file elsewhere`,
 		Args: cobra.NoArgs,
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
-	cmd.Flags().BoolVar(&deleteCA, "delete-ca", false, "also delete the file of certificates.ca and its archives, which have the CA's key")
+	cmd.Flags().BoolVar(&deleteCA, "delete-ca", false, "also delete the file of certificates.ca and its archives, which have the CA's key; on a removed machine, all keys")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		cfg, _, err := a.LoadConfig()
 		if err = cmp.Or(err, a.AwaitsSetup()); err != nil {
@@ -75,14 +78,20 @@ func runUninstall(ctx context.Context, a *cli.App, cfg config.Config, yes, delet
 			_, err := daemon.CheckMember(ctx, cfg)
 			return err
 		},
+		IsRemoved: func(ctx context.Context) (bool, error) { return daemon.IsRemoved(ctx, cfg) },
 		HoldsLock: func(ctx context.Context) (bool, error) { return daemon.HoldsLock(ctx, cfg) },
 		Pending:   func(ctx context.Context) ([]string, error) { return daemon.PendingChanges(ctx, cfg) }}
-	ask := func(ctx context.Context, steps []string) error {
-		describeUninstall(a, node, steps, deleteCA)
+	isRemoved := false
+	ask := func(ctx context.Context, plan *uninstall.Plan) error {
+		isRemoved = plan.Removed
+		describeUninstall(a, node, plan, deleteCA)
 		return a.UI.Confirm(ctx, yes)
 	}
 	if err := cli.AskAndAct(ctx, uninstallChange(node, deleteCA, ask)); err != nil {
 		return err
+	}
+	if isRemoved {
+		return sayRemoved(a, node)
 	}
 	if files := node.CAFiles(); len(files) > 0 {
 		a.UI.Say("The CA's key gives full access to etcd, and is still in %s. Keep a copy elsewhere, and then delete it here.", strings.Join(files, " and "))
@@ -91,21 +100,21 @@ func runUninstall(ctx context.Context, a *cli.App, cfg config.Config, yes, delet
 }
 
 // uninstallChange returns the change whose facts are the steps of the plan.
-func uninstallChange(node uninstall.Node, deleteCA bool, ask func(ctx context.Context, steps []string) error) cli.NodeChange {
+func uninstallChange(node uninstall.Node, deleteCA bool, ask func(context.Context, *uninstall.Plan) error) cli.NodeChange {
 	var plan *uninstall.Plan
 	isStopped := false
 	return cli.NodeChange{
 		StateDir: filepath.Join(node.Root, node.Config.StateDir),
 		Check: func(ctx context.Context) (_ []string, err error) {
 			if isStopped { // a new plan would not know which units an error must start again
-				return plan.Steps(), node.CheckIdle(ctx)
+				return plan.Steps(), plan.CheckAgain(ctx)
 			}
 			if plan, err = uninstall.NewPlan(ctx, node, deleteCA); err != nil {
 				return nil, err
 			}
 			return plan.Steps(), nil
 		},
-		Ask: func(ctx context.Context) error { return ask(ctx, plan.Steps()) },
+		Ask: func(ctx context.Context) error { return ask(ctx, plan) },
 		ExcludeAgent: func(ctx context.Context) (func() error, error) {
 			isStopped = true
 			return plan.StopAgent(ctx)
@@ -114,8 +123,12 @@ func uninstallChange(node uninstall.Node, deleteCA bool, ask func(ctx context.Co
 	}
 }
 
-func describeUninstall(a *cli.App, node uninstall.Node, steps []string, deleteCA bool) {
-	cfg := node.Config
+func describeUninstall(a *cli.App, node uninstall.Node, plan *uninstall.Plan, deleteCA bool) {
+	cfg, steps := node.Config, plan.Steps()
+	if plan.Removed {
+		a.UI.Say("The cluster has no member on this machine any more. These are the steps:\n  %s", strings.Join(steps, "\n  "))
+		return
+	}
 	a.UI.Say("etcd keeps running, but this node's backups, warnings and repairs end. These are the steps:\n  %s", strings.Join(steps, "\n  "))
 	if !cfg.Platform.Static() {
 		a.UI.Say("First delete the lifecycle hooks of the Auto Scaling group, and take quorumd from its user data (docs/install.md, Uninstall).")
@@ -123,6 +136,15 @@ func describeUninstall(a *cli.App, node uninstall.Node, steps []string, deleteCA
 	if deleteCA && len(node.CAFiles()) > 0 {
 		a.UI.Say("Continue only if you have a copy of %s elsewhere. Without it, no client or member can get a new certificate.", cfg.Certificates.CA)
 	}
+}
+
+// sayRemoved names the secrets that a removed machine still has.
+func sayRemoved(a *cli.App, node uninstall.Node) error {
+	if files := node.KeyFiles(); len(files) > 0 {
+		a.UI.Say("These files still give access to etcd or its backups, so delete them: %s", strings.Join(files, " "))
+	}
+	_, err := fmt.Fprintln(a.UI.Out, "Removed quorumd from this node, and turned etcd off. Its disk still has etcd's data, and any local backups.")
+	return err
 }
 
 // proveUninstall prints what a client now sees of this node's member.

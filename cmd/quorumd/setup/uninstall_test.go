@@ -35,7 +35,7 @@ func TestUninstallChecksAgain(t *testing.T) {
 			Status:    func(context.Context) (peer.Status, error) { return peer.Status{Lock: &peer.Lock{}}, nil },
 			HoldsLock: func(context.Context) (bool, error) { return slices.Contains(steps, lockedAt), nil },
 			Pending:   func(context.Context) ([]string, error) { return nil, nil }}
-		err := cli.AskAndAct(t.Context(), uninstallChange(node, false, func(context.Context, []string) error {
+		err := cli.AskAndAct(t.Context(), uninstallChange(node, false, func(context.Context, *uninstall.Plan) error {
 			steps = append(steps, "ask")
 			return nil
 		}))

@@ -46,6 +46,34 @@ func New(name string) (*CA, error) {
 	return ca, nil
 }
 
+// Intermediate creates an authority that this one signs. It is valid for five years, unless edit changes that. edit can be nil.
+func (ca *CA) Intermediate(name string, edit func(*x509.Certificate)) (*CA, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	template := &x509.Certificate{
+		Subject:   pkix.Name{CommonName: name},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(5, 0, 0),
+		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+	}
+	if edit != nil {
+		edit(template)
+	}
+	sub := &CA{key: key}
+	if sub.cert, err = sign(template, ca.cert, &key.PublicKey, ca.key); err != nil {
+		return nil, err
+	}
+	sub.PEM = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: sub.cert.Raw})
+	return sub, nil
+}
+
+// WithKey returns the certificate of the authority and its key, in PEM.
+func (ca *CA) WithKey() string {
+	der, _ := x509.MarshalPKCS8PrivateKey(ca.key) // it fails only for an unknown curve
+	return string(ca.PEM) + string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+}
+
 // Parse reads an authority from its certificate and its key, both in PEM.
 func Parse(data []byte) (*CA, error) {
 	pair, err := tls.X509KeyPair(data, data)
@@ -66,6 +94,8 @@ type Leaf struct {
 	DNS  []string // names in addition to localhost
 	// NotBefore and NotAfter default to an hour ago and a day from now.
 	NotBefore, NotAfter time.Time
+	// Only is the one usage of a certificate that is not for both sides.
+	Only x509.ExtKeyUsage
 }
 
 // Issue creates a certificate and its key, both in PEM.
@@ -86,6 +116,9 @@ func (ca *CA) Issue(l Leaf) (cert, key []byte, err error) {
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		IPAddresses: l.IPs, DNSNames: append([]string{"localhost"}, l.DNS...),
+	}
+	if l.Only != x509.ExtKeyUsageAny {
+		template.ExtKeyUsage = []x509.ExtKeyUsage{l.Only}
 	}
 	signed, err := sign(template, ca.cert, &private.PublicKey, ca.key)
 	if err != nil {

@@ -96,10 +96,11 @@ func rejectedFault(p *know.Pass, c model.Certificate) model.Fault {
 	return fault(p, model.BlocksMember, problem.Rejected, say.Detail(c.Rejected))
 }
 
-// isUnusable reports whether a file of etcd or the agent has expired, or has never had valid content.
+// isUnusable reports whether a file of etcd or the agent has expired, is refused, or has never had valid content. One
+// that is not valid yet points to a clock.
 func isUnusable(p *know.Pass, c model.Certificate) bool {
 	isOwn := c.Rejected == "" && !c.OfAPIServer
-	return isOwn && !c.NotIssued() && c.NotAfter.Before(p.Now)
+	return isOwn && !c.NotIssued() && (c.NotAfter.Before(p.Now) || c.Refused != "" && !c.Early)
 }
 
 func unusableFile(p *know.Pass, c model.Certificate) model.Fault {
@@ -107,8 +108,10 @@ func unusableFile(p *know.Pass, c model.Certificate) model.Fault {
 	if c.Setting != "" {
 		found, expired = problem.PresentedInvalid, problem.PresentedExpired
 	}
-	if !c.NotAfter.IsZero() {
+	if c.HasExpired(p.Now) {
 		found = expired
+	} else if c.Refused != "" {
+		c.Problem = "it " + c.Refused
 	}
 	return fault(p, model.BlocksMember, found, say.File(c.File), say.Name(c.Setting), say.Time(c.NotAfter), say.Error(c.Problem))
 }

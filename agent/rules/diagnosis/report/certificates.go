@@ -2,6 +2,7 @@ package report
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -22,7 +23,12 @@ func certificateWarnings(p *know.Pass, w *warn.List) {
 	if why := advice.RejectedCertificate(p).Rejected; why != "" {
 		w.Add(problem.CertificateRejected, say.Detail(why))
 	}
-	for _, c := range p.View.Certificates.Value {
+	all := p.View.Certificates.Value
+	next := p.View.Change.Value.Certificate
+	if isNamed := func(c model.Certificate) bool { return c.File == next.File && c.WhyUnusable(p.Now) != "" }; next.Refused != "" && !next.Early && !slices.ContainsFunc(all, isNamed) {
+		all = append(slices.Clone(all), next)
+	}
+	for _, c := range all {
 		if found, text := certificateProblem(p, c); found != nil {
 			w.Add(found, text, say.File(c.File), say.Name(c.Setting), say.Time(c.NotAfter), say.Error(cmp.Or(c.Problem, c.Renewal)))
 			w.Last().File = c.File
@@ -45,7 +51,11 @@ func certificateProblem(p *know.Pass, c model.Certificate) (_ *problem.Problem, 
 	if p.Config.Platform.HasOwner && c.Setting == "" {
 		soon = ownersExpireSoon
 	}
-	switch left := c.NotAfter.Sub(p.Now); {
+	ends := expiry(p, c.NotAfter)
+	if c.EndsWith != "" {
+		ends = problem.WithCA.With(ends, say.Name(c.EndsWith))
+	}
+	switch {
 	case c.Rejected != "":
 	case c.Problem != "" && c.NotAfter.IsZero():
 		return problem.CertificateInvalid, text
@@ -55,18 +65,20 @@ func certificateProblem(p *know.Pass, c model.Certificate) (_ *problem.Problem, 
 		return problem.NotIssued, text
 	case c.Renewal != "":
 		return problem.CertificateRenewal, text
-	case left < 0:
-		return expiring, expiry(p, c.NotAfter)
+	case c.Refused != "":
+		return problem.CertificateRefused, say.Detail(c.Refused)
+	case c.NotAfter.Before(p.Now):
+		return expiring, ends
 	case c.OldCA != "":
 		return problem.OldCAAccepted, say.Detail(c.OldCA)
-	case isCA && left < model.CAExpiresSoon:
-		return problem.CAExpiring, expiry(p, c.NotAfter)
+	case isCA && c.IsDue(p.Now, model.CAExpiresSoon):
+		return problem.CAExpiring, ends
 	case c.StoredCA != "":
 		return problem.OldCAStored, say.Detail(c.StoredCA)
 	case c.NotLoaded:
 		return problem.CANotLoaded, text
-	case left < soon:
-		return expiring, expiry(p, c.NotAfter)
+	case c.IsDue(p.Now, soon):
+		return expiring, ends
 	}
 	return nil, text
 }

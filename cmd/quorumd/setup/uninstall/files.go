@@ -19,6 +19,7 @@ const (
 	guardFile = "10-quorumd-guard.conf"
 	// initMark exists if quorumd init --nodes has installed the machine.
 	initMark        = "/etc/quorumd/installed"
+	environmentFile = "/etc/quorumd/agent.env"
 	packagedProgram = "/usr/bin/quorumd"
 	extension       = "/etc/extensions/quorumd.raw"
 )
@@ -38,7 +39,7 @@ func (p *Plan) planFiles(ctx context.Context, etcd units.Service, guards []strin
 	p.delete(filepath.Join(n.Config.StateDir, record.FilesFile), filepath.Join(n.Config.StateDir, record.IssuedFile), filepath.Join(unitDir, record.StampFile),
 		filepath.Join(n.Config.StateDir, record.ClosedFile))
 	if n.has(initMark) { // the directory of quorumd init has the original of agent.env
-		p.delete("/etc/quorumd/agent.env", unitDir+"/quorumd.service.d/10-quorumd-environment.conf")
+		p.delete(environmentFile, unitDir+"/quorumd.service.d/10-quorumd-environment.conf")
 		if program := launch.Read(etcd.Unit).Program; filepath.IsAbs(program) {
 			p.delete(filepath.Join(filepath.Dir(program), ".etcd-kept"))
 		}
@@ -63,12 +64,19 @@ func (p *Plan) planFiles(ctx context.Context, etcd units.Service, guards []strin
 }
 
 // CAFiles returns the files of this node that have the key of a CA: that of certificates.ca, and its archives.
-func (n Node) CAFiles() (paths []string) {
-	ca := n.Config.Certificates.CA
-	if ca == "" || !n.Config.Platform.Static() {
+func (n Node) CAFiles() []string {
+	if !n.Config.Platform.Static() {
 		return nil
 	}
-	dir, name := filepath.Split(ca)
+	return n.withArchives(n.Config.Certificates.CA)
+}
+
+// withArchives returns a file and its earlier versions, as far as they exist.
+func (n Node) withArchives(path string) (paths []string) {
+	if path == "" {
+		return nil
+	}
+	dir, name := filepath.Split(path)
 	entries, _ := os.ReadDir(filepath.Join(n.Root, dir)) // a directory that root cannot read has no files
 	for _, e := range entries {
 		if e.Name() == name || strings.HasPrefix(e.Name(), name+".") {
@@ -81,7 +89,7 @@ func (n Node) CAFiles() (paths []string) {
 // delete adds a step for each of the paths that exists.
 func (p *Plan) delete(paths ...string) {
 	for _, path := range paths {
-		if !p.node.has(path) {
+		if isPlanned := slices.Contains(p.Steps(), "delete "+path); isPlanned || !p.node.has(path) {
 			continue
 		}
 		p.remove = append(p.remove, step{"delete " + path, func(context.Context) error {

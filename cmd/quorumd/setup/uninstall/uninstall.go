@@ -34,6 +34,8 @@ type Node struct {
 	Certify func(context.Context) error
 	// Serves returns an error unless this node's member serves.
 	Serves func(context.Context) error
+	// IsRemoved reports whether the cluster responds, and has no member of this node.
+	IsRemoved func(context.Context) (bool, error)
 	// HoldsLock asks etcd instead of the agent. It returns an error if that is unknown.
 	HoldsLock func(context.Context) (bool, error)
 	// Pending names the changes that etcd's next start would apply. It needs no agent either.
@@ -52,13 +54,15 @@ type step struct {
 // Plan has the steps for one node.
 type Plan struct {
 	node Node
+	// Removed reports whether the node has no member any more.
+	Removed bool
 	// Only the steps in stop and prepare can be taken back, by the commands in undo.
 	stop, prepare, remove []step
 	undo                  [][]string
 }
 
 // NewPlan changes nothing. It returns a [control.Refusal] if etcd or the other nodes still need the agent. With
-// deleteCA, the plan also deletes the file of the CA.
+// deleteCA, the plan also deletes the file of the CA, and all keys of a removed machine.
 func NewPlan(ctx context.Context, n Node, deleteCA bool) (*Plan, error) {
 	if err := n.checkNoRestore(); err != nil {
 		return nil, err
@@ -71,15 +75,19 @@ func NewPlan(ctx context.Context, n Node, deleteCA bool) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Only an earlier run deletes both the units and the CA, and it has then issued the certificates.
-	isRepeated := p.stop == nil && n.Config.Platform.Static() && n.CAFiles() == nil
-	if n.Config.Certificates.CA != "" && !isRepeated {
-		p.prepare = append(p.prepare, step{"give etcd certificates that last as long as the CA", n.Certify})
-	}
 	guards := guardsOf(etcd)
 	if len(guards) > 0 || n.Config.Certificates.CA != "" {
 		if err := n.Serves(ctx); err != nil {
-			return nil, refuse("etcd does not serve on this node (%v), and only the agent can start it safely; repair it first, as this command says: quorumd status", err)
+			if removed, _ := n.IsRemoved(ctx); removed && etcd.Name != "" { // after an error, the node can still be a member
+				p.planRemoved(ctx, etcd, deleteCA)
+				return p, nil
+			}
+			return nil, refuse("etcd does not serve on this node (%v), and only the agent can start it safely; repair it first, as this command says: quorumd status\n"+
+				"If the machine was removed, another member must confirm that, so check that it reaches one.", err)
+		}
+		// Only an earlier run deletes both the units and the CA, and it has then issued the certificates.
+		if isRepeated := p.stop == nil && n.Config.Platform.Static() && n.CAFiles() == nil; n.Config.Certificates.CA != "" && !isRepeated {
+			p.prepare = append(p.prepare, step{"give etcd certificates that last as long as the CA", n.Certify})
 		}
 		p.prepare = append(p.prepare, step{"check that etcd still serves", n.Serves})
 	}
