@@ -53,7 +53,7 @@ func TestGatewayFile(t *testing.T) {
 		}
 	}
 	check("just after an upgrade", "")
-	check("never issued", "AccessDenied", model.Certificate{File: cfg.GatewayFile(), Renewal: "AccessDenied"})
+	check("never issued", "AccessDenied", model.Certificate{File: cfg.GatewayFile(), OfGateway: true, Renewal: "AccessDenied"})
 
 	ca, err := testca.New("ca")
 	if err != nil {
@@ -65,5 +65,5 @@ func TestGatewayFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	check("renewals work", "")
-	check("overdue", "AccessDenied", model.Certificate{File: cfg.GatewayFile(), NotAfter: end, Renewal: "AccessDenied"})
+	check("overdue", "AccessDenied", model.Certificate{File: cfg.GatewayFile(), OfGateway: true, NotAfter: end, Renewal: "AccessDenied"})
 }

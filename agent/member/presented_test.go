@@ -20,10 +20,11 @@ import (
 // port refuses the agent.
 func TestPresented(t *testing.T) {
 	ca, now := etcdproc.NewCA(t), time.Now().Truncate(time.Second)
-	issue := func(name string, left time.Duration) (cert, key string) {
-		return ca.IssueLeaf(testca.Leaf{Name: name, IPs: etcdproc.IPs(t), NotAfter: now.Add(left)})
-	}
 	const day = 24 * time.Hour
+	const life = 365 * day
+	issue := func(name string, left time.Duration) (cert, key string) {
+		return ca.IssueLeaf(testca.Leaf{Name: name, IPs: etcdproc.IPs(t), NotBefore: now.Add(left - life), NotAfter: now.Add(left)})
+	}
 	agentCert, agentKey := issue("agent", 300*day)
 	serverCert, serverKey := issue("server", 2*day)
 	peerCert, peerKey := issue("peer", 3*day)
@@ -37,9 +38,9 @@ func TestPresented(t *testing.T) {
 		t.Helper()
 		var want []model.Certificate
 		if server != 0 {
-			want = append(want, model.Certificate{File: m.ClientURL, Setting: "ETCD_CERT_FILE", NotAfter: now.Add(server)})
+			want = append(want, model.Certificate{File: m.ClientURL, Setting: "ETCD_CERT_FILE", NotAfter: now.Add(server), Lifetime: life})
 		}
-		want = append(want, model.Certificate{File: m.PeerURL, Setting: "ETCD_PEER_CERT_FILE", NotAfter: now.Add(peer)})
+		want = append(want, model.Certificate{File: m.PeerURL, Setting: "ETCD_PEER_CERT_FILE", NotAfter: now.Add(peer), Lifetime: life})
 		if diff := cmp.Diff(want, p.PresentedCertificates(t.Context(), now.Add(after), m.ClientURL, m.PeerURL)); diff != "" {
 			t.Errorf("after %s, the certificates differ (-want +got):\n%s", after, diff)
 		}

@@ -200,7 +200,7 @@ func TestJoinObstacles(t *testing.T) {
 		{"etcd", "INITIAL_ADVERTISE_PEER_URLS=http://n8.example.com:2380", "", "leads to 10.0.0.8, which is not an address of this machine"},
 		{"etcd", "INITIAL_ADVERTISE_PEER_URLS=http://localhost:2380", "", "instead of http://10.0.0.7:2380"},
 		{"etcd", "INITIAL_ADVERTISE_PEER_URLS=http://:2380", "", "instead of http://10.0.0.7:2380"},
-		{"etcd", own + " PEER_TRUSTED_CA_FILE=/missing/ca.pem", "", "etcd's peer-trusted-ca-file /missing/ca.pem does not exist"},
+		{"etcd", own + " PEER_TRUSTED_CA_FILE=/missing/ca.pem", "", "/missing/ca.pem does not exist"},
 		{"etcd", own + " PEER_TRUSTED_CA_FILE=/run/missing/ca.pem", "", ""},
 		{"etcd", "INITIAL_ADVERTISE_PEER_URLS=http://n7.example.com:2380" + files(testca.Leaf{}), "", ""},
 		{"etcd", own + files(testca.Leaf{}), "", "is not valid for n7.example.com"},

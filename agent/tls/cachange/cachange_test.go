@@ -80,6 +80,9 @@ func (c *cluster) add(name string, from issuer.File) *member {
 	c.give(m, from)
 	m.agent = c.serve(set.Server())
 	c.members = append(c.members, m)
+	if err := m.Inherit(c.t.Context()); err != nil {
+		c.t.Fatal(err)
+	}
 	m.Follow(c.t.Context())
 	c.startEtcd(m)
 	return m

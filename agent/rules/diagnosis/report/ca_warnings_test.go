@@ -22,6 +22,11 @@ func TestCAWarnings(t *testing.T) {
 		"less than a year is left": {model.Certificate{Issues: true}, 364 * day, []string{problem.CAExpiring.Name}},
 		"it has expired":           {model.Certificate{Issues: true}, -day, []string{model.WarnCertificateExpiring}},
 		"the operator's own file":  {model.Certificate{}, 364 * day, nil},
+		"a CA of one year":         {model.Certificate{Issues: true, Lifetime: 365 * day}, 100 * day, nil},
+		"its last quarter":         {model.Certificate{Issues: true, Lifetime: 365 * day}, 90 * day, []string{problem.CAExpiring.Name}},
+		"a day, due for renewal":   {model.Certificate{Lifetime: day}, day / 3, nil},
+		"a day, and not renewed":   {model.Certificate{Lifetime: day}, day / 5, []string{model.WarnCertificateExpiring}},
+		"a year, with a month":     {model.Certificate{Lifetime: 365 * day}, 30 * day, nil},
 		"a replacement has begun":  {model.Certificate{Issues: true, OldCA: "billing is left"}, 3650 * day, []string{problem.OldCAAccepted.Name}},
 		"the last step is left":    {model.Certificate{Issues: true, StoredCA: "run ca forget"}, 3650 * day, []string{problem.OldCAStored.Name}},
 	} {

@@ -48,6 +48,7 @@ type machine struct {
 	failing, downAfter string
 	status             peer.Status
 	dependents         []string
+	removed            bool
 }
 
 func newMachine(t *testing.T, files ...string) *machine {
@@ -60,6 +61,7 @@ func newMachine(t *testing.T, files ...string) *machine {
 	m.Node = Node{Config: cfg, Root: t.TempDir(), Run: m.run, Service: m.service,
 		Status:    func(context.Context) (peer.Status, error) { return m.status, nil },
 		Certify:   func(context.Context) error { return m.change("certify") },
+		IsRemoved: func(context.Context) (bool, error) { return m.removed, nil },
 		HoldsLock: func(context.Context) (bool, error) { return false, nil },
 		Pending:   func(context.Context) ([]string, error) { return nil, nil },
 		Serves: func(context.Context) error {
@@ -239,4 +241,22 @@ func TestRepeatAfterFailure(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.wantFiles(keptFiles)
+}
+
+func TestRemovedMachine(t *testing.T) {
+	const backupKey = "/etc/quorumd/backup.key"
+	for _, deleteKeys := range []bool{false, true} {
+		_, server, peer := config.Default().Certificates.Files()
+		keys := append([]string{backupKey, backupKey + ".old-0123abcd", server, peer}, caFiles...)
+		m := newMachine(t, slices.Concat(keptFiles, agentFiles, keys)...)
+		m.Config.Backup.Encryption.KeyFile, m.downAfter, m.removed = backupKey, "boot", true
+		if err := m.uninstall(deleteKeys); err != nil {
+			t.Fatal(err)
+		}
+		m.wantChanges(stopShutdown, stopAgent, "systemctl disable --now etcd-member.service", reload)
+		if deleteKeys {
+			keys = nil
+		}
+		m.wantFiles(keptFiles, keys)
+	}
 }
