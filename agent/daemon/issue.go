@@ -100,15 +100,15 @@ type issuedCertificates struct {
 // Certificates returns only the files that an operator may have to correct. It omits certificates
 // that the agent can renew, even if they expire soon.
 func (c issuedCertificates) Certificates() []model.Certificate {
-	problem := ""
+	problem, ancestor := "", ""
 	if c.issuer != nil {
-		problem = c.issuer.Problem()
+		problem, ancestor = c.issuer.Problem(), c.issuer.Change().AcceptedAncestor()
 	}
 	all := c.CertSets.Certificates()
 	ca, _, _ := c.files.Files()
 	for i, f := range all {
 		if f.File == ca {
-			all[i].Issues, all[i].OldCA, all[i].StoredCA = true, c.oldCA(), c.storedCA()
+			all[i].Issues, all[i].OldCA, all[i].StoredCA, all[i].Ancestor = true, c.oldCA(), c.storedCA(), ancestor
 		}
 		if c.inFile && f.UnknownCA {
 			why := ", so it was replaced, or that node has another CA than the one in " + c.files.CA

@@ -44,6 +44,8 @@ type Certificate struct {
 	// Both describe what is left to do.
 	Issues          bool
 	OldCA, StoredCA string
+	// Ancestor names a CA in that file which has only signed the one that issues.
+	Ancestor string
 	// OwnersCA reports whether this is a CA file of an etcd with an owner, and NotLoaded whether it has a CA that
 	// is newer than etcd's process.
 	OwnersCA, NotLoaded bool

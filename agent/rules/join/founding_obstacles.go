@@ -172,7 +172,7 @@ func machineObstacle(p *know.Pass) say.Text {
 		return say.Detailf("{this node} has too little disk space for etcd: %s", data.LowSpace)
 	}
 	for _, c := range p.View.Certificates.Value {
-		if why := c.WhyUnusable(p.Now); why != "" && !c.OfGateway {
+		if why := c.WhyUnusable(p.Now); why != "" && !c.OfGateway && p.Config.TLSGoal != model.TLSNone {
 			return say.Detailf("{this node} could not use TLS: %s", why)
 		}
 	}

@@ -3,7 +3,6 @@ package cachange
 import (
 	"os"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/quorumd/quorumd/test/kit/testca"
@@ -26,8 +25,8 @@ func TestNewNodeInheritsAncestor(t *testing.T) {
 			c.members = c.members[1:]
 			c.give(m, file)
 			h := must(m.Peer.Handshake(t.Context(), m.Dial, urlOf(m.etcd)))
-			if (len(h.CAs) == 2) != acceptsRoot || strings.Contains(m.Warning(), "CN=root") != acceptsRoot {
-				t.Errorf("the cluster accepts the root: %t, but %s has %d CAs, and warns with %q", acceptsRoot, name, len(h.CAs), m.Warning())
+			if named := m.Issuer.Change().AcceptedAncestor(); (len(h.CAs) == 2) != acceptsRoot || (named == "CN=root") != acceptsRoot {
+				t.Errorf("the cluster accepts the root: %t, but %s has %d CAs, and names %q", acceptsRoot, name, len(h.CAs), named)
 			}
 		}
 	}

@@ -76,7 +76,7 @@ func (o *Observer) Warning() string {
 	last := o.lastOf(change.ID())
 	switch {
 	case !mayAcceptOld(change, last):
-		return ancestorWarning(change)
+		return ""
 	case change.AcceptsOld:
 		return "the node still accepts the old CA, which expires on " + change.OldExpires(time.Now()).UTC().Format(time.DateTime) + "; " + beforeEnd(last.ca)
 	}

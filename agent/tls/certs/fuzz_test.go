@@ -14,18 +14,15 @@ func FuzzRoots(f *testing.F) {
 	f.Add(bundle[:len(bundle)-30])
 	f.Add([]byte("-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		pool, last, err := parseRoots(data)
+		pool, err := parseRoots(data)
 		if (err == nil) != (pool != nil) {
 			t.Fatalf("parseRoots returned the pool %v and the error %v, want either a pool or an error", pool, err)
 		}
 		if err != nil {
 			return
 		}
-		if last.IsZero() {
-			t.Fatal("parseRoots accepted the CAs, but returned no expiry date")
-		}
 		cut := bytes.LastIndex(data, []byte("-----END CERTIFICATE-----"))
-		if _, _, err := parseRoots(data[:cut]); err == nil {
+		if _, err := parseRoots(data[:cut]); err == nil {
 			t.Fatal("parseRoots accepted a truncated certificate")
 		}
 	})

@@ -74,19 +74,28 @@ func (a *authority) issue(l leaf, now time.Time) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := a.signLeaf(l, key, now)
+	var c *x509.Certificate
+	for _, spare := range choicesOf(l.spare) {
+		wider := l
+		wider.hosts = slices.Concat(l.hosts, spare)
+		if c, err = a.signLeaf(wider, key, now); err == nil {
+			break
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
-	for _, host := range l.spare {
-		wider := l
-		wider.hosts = append(slices.Clone(l.hosts), host)
-		if next, err := a.signLeaf(wider, key, now); err == nil {
-			l, c = wider, next
-		}
-	}
 	private, err := keyPEM(key)
 	return slices.Concat(certPEM(c.Raw), encode(certBlock, a.chain(now)), private), err
+}
+
+// choicesOf returns all of at most two hosts, then each one alone, and then none.
+func choicesOf(hosts []string) [][]string {
+	all := [][]string{hosts}
+	if len(hosts) > 1 {
+		all = slices.AppendSeq(all, slices.Chunk(hosts, 1))
+	}
+	return append(all, nil)
 }
 
 // signLeaf judges the result by the top of the chain, so that the limits of each ancestor count.

@@ -50,6 +50,14 @@ func (c Change) ID() string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(c.CA.Raw))
 }
 
+// AcceptedAncestor names an ancestor of the CA that this node still accepts, or returns "".
+func (c Change) AcceptedAncestor() string {
+	if i := slices.IndexFunc(c.Ancestors, func(a *x509.Certificate) bool { return slices.Contains(c.Accepted, a) }); i >= 0 {
+		return c.Ancestors[i].Subject.String()
+	}
+	return ""
+}
+
 // Created returns when [Replace] has created the CA. It is zero if the CA has replaced no other.
 func (c Change) Created() time.Time {
 	if !c.IsReplacement {

@@ -27,6 +27,8 @@ func TestCAWarnings(t *testing.T) {
 		"a day, due for renewal":   {model.Certificate{Lifetime: day}, day / 3, nil},
 		"a day, and not renewed":   {model.Certificate{Lifetime: day}, day / 5, []string{model.WarnCertificateExpiring}},
 		"a year, with a month":     {model.Certificate{Lifetime: 365 * day}, 30 * day, nil},
+		"its root has access":      {model.Certificate{Issues: true, Ancestor: "CN=root"}, 3650 * day, []string{problem.OldCAAccepted.Name}},
+		"that hides no end":        {model.Certificate{Issues: true, Ancestor: "CN=root"}, 364 * day, []string{problem.CAExpiring.Name}},
 		"a replacement has begun":  {model.Certificate{Issues: true, OldCA: "billing is left"}, 3650 * day, []string{problem.OldCAAccepted.Name}},
 		"the last step is left":    {model.Certificate{Issues: true, StoredCA: "run ca forget"}, 3650 * day, []string{problem.OldCAStored.Name}},
 	} {

@@ -75,6 +75,8 @@ func certificateProblem(p *know.Pass, c model.Certificate) (_ *problem.Problem, 
 		return problem.CAExpiring, ends
 	case c.StoredCA != "":
 		return problem.OldCAStored, say.Detail(c.StoredCA)
+	case c.Ancestor != "":
+		return problem.AncestorAccepted, say.Detail(c.Ancestor)
 	case c.NotLoaded:
 		return problem.CANotLoaded, text
 	case c.IsDue(p.Now, soon):
