@@ -15,7 +15,7 @@
 //	lifecycle       AWS: hooks, groups, tags, DNS and instance metadata
 //	units           systemd and logind, and the units that we ship   units/rebooters: other programs that reboot
 //	agent/tls       certs reads certificates, issuer issues them, and cachange replaces the CA
-//	agent/etcd      etcd's API with the lock; its files: datadir, peek, defrag and rebuild
+//	agent/etcd      etcd's API with the lock; its users: grants; its files: datadir, peek, defrag and rebuild
 //	agent/member    this node's etcd: etcdunit runs it, etcdchange changes it, and sampler watches it
 //	                  platform: which node this is, on AWS or in a list   kubeadm   etcdctl
 //	agent/backup    the store, in S3 or a directory: upload writes to it, replay and source read it,

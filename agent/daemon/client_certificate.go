@@ -47,5 +47,5 @@ func (n *node) noteCertificate(ctx context.Context, c control.Certificate) (know
 	case c.Forget:
 		return client.ForgetCertificate(ctx, c.Name)
 	}
-	return true, client.NoteCertificate(ctx, model.ClientCertificate{Name: c.Name, Warn: c.Warn, Expires: c.Expires, CA: c.CA})
+	return true, client.NoteCertificate(ctx, model.ClientCertificate{Name: c.Name, Warn: c.Warn, Expires: c.Expires, CA: c.CA, Gateway: c.Gateway})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/daemon/loop"
 	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/etcd/grants"
 	"github.com/quorumd/quorumd/agent/host"
 	"github.com/quorumd/quorumd/agent/host/record"
 	"github.com/quorumd/quorumd/agent/member"
@@ -114,6 +116,10 @@ type node struct {
 	events  atomic.Pointer[eventsync.Keeper]
 	// ca is also nil if the agents issue no certificates.
 	ca atomic.Pointer[cachange.Observer]
+
+	changingAccess sync.Mutex
+	// applications is nil until the cluster has one.
+	applications atomic.Pointer[grants.List]
 }
 
 func (n *node) run(ctx context.Context) error {
@@ -286,6 +292,9 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 	if all.Control != nil {
 		g.Go(func() error { n.followDefaults(ctx, p); return nil })
 	}
+	if !n.cfg.Worker() && !n.cfg.Etcd.HasOwner() {
+		g.Go(func() error { n.followAccess(ctx, p.client, recorder); return nil })
+	}
 	g.Go(func() error { n.endRestore(ctx); return nil })
 	g.Go(func() error { return running.Run(ctx) })
 	return g.Wait()
@@ -373,7 +382,7 @@ func (n *node) register() {
 	info.WithLabelValues(n.build.Version, n.build.Revision, n.build.Go).Set(1)
 	n.awsRequests = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "quorumd_aws_requests_total", Help: "Requests to AWS, including instance metadata, by result."},
 		[]string{"service", "operation", "result"})
-	n.registry.MustRegister(info, n.awsRequests, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	n.registry.MustRegister(info, n.awsRequests, accessMetrics{n}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 }
 
 func (n *node) observeAWS(service, operation, result string, _ time.Duration) {

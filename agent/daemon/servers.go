@@ -46,7 +46,7 @@ func (n *node) listen(ctx context.Context, g *errgroup.Group, etcd etcdListens) 
 	if err != nil {
 		return nil, fmt.Errorf("listen for control: %w; check listen.control in quorumd.yaml", err)
 	}
-	n.serve(ctx, g, "control", ln, control.NewServer(control.Agent{Status: n.status, Waiting: n.waitsFor, Headline: n.headline, Submit: n.submit, Locks: n.readLocks, Events: n.readEvents, Backup: n.makeBackup, Defrags: n.requestDefrags, Restarts: n.requestRestarts, Withdraw: n.withdrawRequests, Certificate: n.noteCertificate, AcceptLoss: n.acceptLoss, AcceptRecovery: n.acceptRecovery, CA: caChanger{n}, QuietWarnings: n.quietWarnings}))
+	n.serve(ctx, g, "control", ln, control.NewServer(control.Agent{Status: n.status, Waiting: n.waitsFor, Headline: n.headline, Submit: n.submit, Locks: n.readLocks, Events: n.readEvents, Backup: n.makeBackup, Defrags: n.requestDefrags, Restarts: n.requestRestarts, Withdraw: n.withdrawRequests, Certificate: n.noteCertificate, Access: n.access, AcceptLoss: n.acceptLoss, AcceptRecovery: n.acceptRecovery, CA: caChanger{n}, QuietWarnings: n.quietWarnings}))
 	return left, nil
 }
 

@@ -16,8 +16,11 @@ import (
 
 // This file has the calls with which quorumd backup undelete reads and writes the keys of applications.
 
+// OwnPrefix begins each key of quorumd.
+const OwnPrefix = "/quorumd/"
+
 // IsOwnKey reports whether a key belongs to quorumd, with any cluster name.
-func IsOwnKey(key []byte) bool { return bytes.HasPrefix(key, []byte("/quorumd/")) }
+func IsOwnKey(key []byte) bool { return bytes.HasPrefix(key, []byte(OwnPrefix)) }
 
 // Revision returns the cluster's id and its current revision. It needs a quorum.
 func (c *Client) Revision(ctx context.Context) (model.ClusterID, int64, error) {

@@ -25,7 +25,8 @@ type certificateDates struct {
 	Warn    time.Time `json:"warn"`
 	Expires time.Time `json:"expires"`
 	// CA identifies the CA, if that one has replaced another.
-	CA string `json:"ca,omitempty"`
+	CA      string `json:"ca,omitempty"`
+	Gateway bool   `json:"gateway,omitempty"`
 }
 
 // nameCharacters does not limit the length. With a count, the compiled pattern would have one copy of
@@ -37,14 +38,22 @@ func isApplicationName(name string) bool {
 	return utf8.RuneCountInString(name) <= 128 && nameCharacters.MatchString(name)
 }
 
+// CheckApplicationName returns an error for a name that the agents cannot save.
+func CheckApplicationName(name string) error {
+	if !isApplicationName(name) {
+		return fmt.Errorf("invalid name %.140q: must begin with a letter or a digit, and have at most 128 printable characters", name)
+	}
+	return nil
+}
+
 // NoteCertificate saves the CA of an application's certificate, when it expires, and when the agents begin to
 // warn. It replaces an earlier certificate with this name.
 func (c *Client) NoteCertificate(ctx context.Context, cert model.ClientCertificate) error {
 	name := cert.Name
-	if !isApplicationName(name) {
-		return fmt.Errorf("invalid name %.140q: must begin with a letter or a digit, and have at most 128 printable characters", name)
+	if err := CheckApplicationName(name); err != nil {
+		return err
 	}
-	value, err := json.Marshal(certificateDates{cert.Warn.UTC().Truncate(time.Second), cert.Expires.UTC(), cert.CA})
+	value, err := json.Marshal(certificateDates{cert.Warn.UTC().Truncate(time.Second), cert.Expires.UTC(), cert.CA, cert.Gateway})
 	if err == nil {
 		err = c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
 			_, err := e.cl.Put(ctx, c.certificatePrefix()+name, string(value))
@@ -86,13 +95,13 @@ func (c *Client) Certificates(ctx context.Context) ([]model.ClientCertificate, e
 	return all, nil
 }
 
-// maxCertificates limits the response, because the agents read the dates with each member list.
-const maxCertificates = 10
+// MaxListedCertificates limits the response, because the agents read the dates with each member list.
+const MaxListedCertificates = 10
 
 // getCertificates returns the operation that reads the dates of the most urgent certificates.
 func (c *Client) getCertificates() clientv3.Op {
 	return clientv3.OpGet(c.certificatePrefix(), clientv3.WithPrefix(),
-		clientv3.WithSort(clientv3.SortByValue, clientv3.SortAscend), clientv3.WithLimit(maxCertificates))
+		clientv3.WithSort(clientv3.SortByValue, clientv3.SortAscend), clientv3.WithLimit(MaxListedCertificates))
 }
 
 // parseCertificates ignores the keys that quorumd has not written.
@@ -101,7 +110,7 @@ func (c *Client) parseCertificates(keys []*mvccpb.KeyValue) (all []model.ClientC
 		var d certificateDates
 		name := strings.TrimPrefix(string(kv.Key), c.certificatePrefix())
 		if json.Unmarshal(kv.Value, &d) == nil && !d.Expires.IsZero() && isApplicationName(name) {
-			all = append(all, model.ClientCertificate{Name: name, Warn: d.Warn, Expires: d.Expires, CA: d.CA})
+			all = append(all, model.ClientCertificate{Name: name, Warn: d.Warn, Expires: d.Expires, CA: d.CA, Gateway: d.Gateway})
 		}
 	}
 	return all

@@ -19,7 +19,7 @@ func TestCertificates(t *testing.T) {
 	m, ctx := cl.Member("i-a"), testContext(t)
 	c := clientOf(t, m, cl.ClientURLs())
 	var want []model.ClientCertificate
-	for n := range maxCertificates + 2 {
+	for n := range MaxListedCertificates + 2 {
 		// Neither the names nor the local times have the order of the dates.
 		warn := time.Date(2027, 1, 1, n, 0, 0, 0, time.UTC).In(time.FixedZone("", -2*3600*n))
 		cert := model.ClientCertificate{Name: fmt.Sprint("app ", 99-n), Warn: warn, Expires: warn.AddDate(0, 0, 30), CA: "0123"}
@@ -34,7 +34,7 @@ func TestCertificates(t *testing.T) {
 			t.Errorf("certificates after %s (-want +got):\n%s", after, d)
 		}
 	}
-	check("the first ones were saved", want[:maxCertificates])
+	check("the first ones were saved", want[:MaxListedCertificates])
 	if all, err := c.Certificates(ctx); len(all) != len(want) || err != nil {
 		t.Errorf("Certificates returned %d certificates and the error %v, want %d", len(all), err, len(want))
 	}
@@ -46,7 +46,7 @@ func TestCertificates(t *testing.T) {
 		}
 	}
 	must(t, errOf(admin(t, m).Put(ctx, c.certificatePrefix()+"other", "not JSON")))
-	check("a renewal, a deletion, and a write of another program", want[2:maxCertificates+1])
+	check("a renewal, a deletion, and a write of another program", want[2:MaxListedCertificates+1])
 
 	for _, name := range []string{"", "--help", "two\nlines", strings.Repeat("x", 129)} {
 		if err := c.NoteCertificate(ctx, model.ClientCertificate{Name: name, Warn: want[0].Warn, Expires: want[0].Expires}); err == nil {

@@ -64,11 +64,16 @@ var errRequestsChanged = errors.New("the requests have changed at the same time;
 // restart of this node's member, also without a change. It returns the instances, and whether it has joined
 // requests that were already under way. Otherwise it replaces the earlier requests, and so forgets their failure.
 func (c *Client) RequestRestarts(ctx context.Context, all bool) (ids []model.InstanceID, joined bool, err error) {
-	return c.requestRestarts(ctx, all, "")
+	return c.requestRestarts(ctx, all, !all, "")
+}
+
+// RequestAllRestarts is like [Client.RequestRestarts] for each voter, also without a change.
+func (c *Client) RequestAllRestarts(ctx context.Context) (ids []model.InstanceID, joined bool, err error) {
+	return c.requestRestarts(ctx, true, true, "")
 }
 
 // requestRestarts acts for an agent if round is set, and otherwise for an operator.
-func (c *Client) requestRestarts(ctx context.Context, all bool, round string) (ids []model.InstanceID, joined bool, err error) {
+func (c *Client) requestRestarts(ctx context.Context, all, always bool, round string) (ids []model.InstanceID, joined bool, err error) {
 	members, err := c.Members(ctx)
 	if err != nil {
 		return nil, false, fmt.Errorf("%w: %w", ErrNoRequest, err)
@@ -87,7 +92,7 @@ func (c *Client) requestRestarts(ctx context.Context, all bool, round string) (i
 	slices.Sort(ids)
 	for range 3 { // another operator or an agent can be faster
 		err = c.write(ctx, "", func(ctx context.Context, e *endpoint) (err error) {
-			joined, err = c.openRestarts(ctx, e, ids, !all, round)
+			joined, err = c.openRestarts(ctx, e, ids, always, round)
 			return err
 		})
 		if !errors.Is(err, errRequestsChanged) {

@@ -47,7 +47,7 @@ func (c *Client) roundKey() string { return c.prefix() + "tls-round" }
 
 // RequestRound requests the restart of all voters, unless an agent has already done that for this round.
 func (c *Client) RequestRound(ctx context.Context, a model.RequestRound) error {
-	_, _, err := c.requestRestarts(ctx, true, a.Round)
+	_, _, err := c.requestRestarts(ctx, true, false, a.Round)
 	return err
 }
 

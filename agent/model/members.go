@@ -44,6 +44,8 @@ type ClientCertificate struct {
 	Warn, Expires time.Time
 	// CA identifies the CA that has issued it. It is empty if that CA has replaced no other.
 	CA string
+	// Gateway reports whether it lacks a common name. An earlier release has not saved that.
+	Gateway bool
 }
 
 // Find returns the member with an id.

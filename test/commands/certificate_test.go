@@ -14,6 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/quorumd/quorumd/agent/api/control"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/tls/issuer"
 	"github.com/quorumd/quorumd/test/world/fakeaws"
 )
@@ -28,6 +29,14 @@ func (f *scriptedAgent) certificate(_ context.Context, c control.Certificate) (b
 		return c.Name == "billing", nil
 	}
 	return true, os.WriteFile(f.ts.MkAbs("noted"), fmt.Appendln(nil, c.Name, c.Expires.Sub(c.Warn).Round(time.Hour)), 0o600)
+}
+
+// access refuses as the script specifies. Otherwise it admits each name.
+func (f *scriptedAgent) access(context.Context, control.AccessRequest) (a control.AccessAnswer, err error) {
+	if f.words[0] == "refuse" {
+		err = model.Refusal{Text: f.words[1]}
+	}
+	return a, err
 }
 
 // cloudStore is an SSM parameter of an emulated AWS.

@@ -118,7 +118,7 @@ func fakeAgent(ts *testscript.TestScript, neg bool, args []string) {
 	l, err := control.Listen(ts.MkAbs(args[0]))
 	ts.Check(err)
 	fake := &scriptedAgent{ts: ts, words: args[min(2, len(args)):]}
-	srv := control.NewServer(control.Agent{Status: func() *peer.Status { return s }, Submit: fake.submit, Locks: fake.locks, Backup: fake.backup, Defrags: fake.defrags, Restarts: fake.restarts, Withdraw: fake.withdraw, Certificate: fake.certificate})
+	srv := control.NewServer(control.Agent{Status: func() *peer.Status { return s }, Submit: fake.submit, Locks: fake.locks, Backup: fake.backup, Defrags: fake.defrags, Restarts: fake.restarts, Withdraw: fake.withdraw, Certificate: fake.certificate, Access: fake.access})
 	done := make(chan error, 1)
 	go func() { done <- srv.Serve(l) }()
 	ts.Defer(func() {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -103,10 +104,22 @@ func (c *cluster) provision(h *processhosts.Host, group string) error {
 	text := string(data)
 	if group != processhosts.Group {
 		tag := fmt.Sprintf("\netcd:\n  discovery_tag: %s=%x\n", lifecycle.ClusterTag, c.Cluster())
+		if issues.MatchString(text) {
+			text = issues.ReplaceAllString(text, "")
+			tag += fmt.Sprintf("  ca_file: %s\n  cert_file: %[2]s\n  key_file: %[2]s\n", c.workerFile("ca"), c.workerFile("pair"))
+		}
 		text = "role: worker\n" + strings.Replace(text, "\netcd:\n", tag, 1)
 	}
 	h.Quorumd = filepath.Join(h.Dir, "quorumd")
 	return errors.Join(os.Symlink(template.binary, h.Quorumd), os.WriteFile(h.ConfigFile(), []byte(template.names.Replace(text)), 0o600))
+}
+
+// issues matches the section of the configuration that only members can have.
+var issues = regexp.MustCompile(`(?m)^certificates:\n(  .*\n)+`)
+
+// workerFile returns the path of a file that the workers of a cluster with TLS read.
+func (c *cluster) workerFile(name string) string {
+	return filepath.Join(c.Dir(), "workers-"+name+".pem")
 }
 
 // until waits until ok returns nil, for at most two minutes.

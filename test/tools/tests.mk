@@ -62,7 +62,7 @@ etcd-versions:
 	@for v in $(VERSIONS); do \
 		[ $$v != $(FLATCAR) ] || test/tools/download.sh test/world/etcd/$$v || { [ $$? = 3 ] && continue; exit 1; }; \
 		test/world/etcd/build.sh $$v || exit 1; \
-		echo "etcd $$v:"; $(TEST) -vet=off -count=1 $(only) $(or $(PACKAGES),./agent/etcd $(addprefix ./agent/etcd/,datadir defrag rebuild)) -etcd $$v || exit 1; \
+		echo "etcd $$v:"; $(TEST) -vet=off -count=1 $(only) $(or $(PACKAGES),./agent/etcd $(addprefix ./agent/etcd/,datadir defrag grants rebuild)) -etcd $$v || exit 1; \
 		$(TEST) -vet=off -count=1 ./agent/member/etcdunit -run TestSettingsWithEtcd -etcd-upgrade $$v,3.6 -etcd $$v || exit 1; \
 		$(TEST) -vet=off -count=1 ./agent/member/sampler -run TestLogOfRealEtcd -etcd $$v || exit 1; \
 		$(TEST) -vet=off -count=1 $(lanes) ./agent/backup/upload -run TestLog -etcd $$v || exit 1; \

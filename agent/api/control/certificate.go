@@ -20,6 +20,8 @@ type Certificate struct {
 	Expires time.Time `json:"expires,omitzero"`
 	// CA identifies the CA, if that one has replaced another.
 	CA string `json:"ca,omitempty"`
+	// Gateway reports whether the certificate lacks a common name.
+	Gateway bool `json:"gateway,omitempty"`
 	// Forget deletes the dates that were saved for Name.
 	Forget bool `json:"forget,omitempty"`
 }

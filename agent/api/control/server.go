@@ -49,6 +49,7 @@ type Agent struct {
 	Restarts    RequestRestarts
 	Withdraw    WithdrawRequests
 	Certificate NoteCertificate
+	Access      Access
 	AcceptLoss  AcceptLoss
 	CA          CAChanger
 	// AcceptRecovery ends the warning about the recovery of one lost cluster.
@@ -114,6 +115,7 @@ func NewServer(a Agent) *http.Server {
 	mux.HandleFunc("POST /v1/restarts", func(w http.ResponseWriter, r *http.Request) { serveRestarts(w, r, a.Restarts) })
 	mux.HandleFunc("POST /v1/cancel", func(w http.ResponseWriter, r *http.Request) { serveCancel(w, r, a.Withdraw) })
 	mux.HandleFunc("POST /v1/certificates", func(w http.ResponseWriter, r *http.Request) { serveCertificate(w, r, a.Certificate) })
+	mux.HandleFunc("POST /v1/access", func(w http.ResponseWriter, r *http.Request) { serveAccess(w, r, a.Access) })
 	mux.HandleFunc("POST /v1/accept-loss", func(w http.ResponseWriter, r *http.Request) { serveAcceptLoss(w, r, a) })
 	mux.HandleFunc("GET /v1/ca", func(w http.ResponseWriter, r *http.Request) { serveCA(w, r, a.CA) })
 	mux.HandleFunc("POST /v1/ca/end", func(w http.ResponseWriter, r *http.Request) { serveEndOldCA(w, r, a.CA) })

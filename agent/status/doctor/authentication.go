@@ -28,5 +28,5 @@ func SharedWithoutAuthentication(certificates []model.ClientCertificate, now tim
 		names = append(names[:maxNamedApplications], "...")
 	}
 	return []string{fmt.Sprintf("no authentication, so each of the %d applications with a certificate (%s) can read all keys, remove members and delete the lock; "+
-		"give each one a user, and turn etcd's authentication on (docs/security.md, Applications)", count, strings.Join(names, ", "))}
+		"give each one its own keys with quorumd access grant (docs/security.md, Applications)", count, strings.Join(names, ", "))}
 }

@@ -69,11 +69,12 @@ const (
 	Loss            Kind = "loss"
 	Outage          Kind = "outage"
 	Disconnection   Kind = "disconnection"
+	Access          Kind = "access"
 )
 
 // Kinds returns the kinds that this release reports.
 func Kinds() []Kind {
-	return []Kind{Join, Leave, Removal, Reboot, Lock, Pause, Election, Change, Defragmentation, Repair, Recovery, Restore, Loss, Outage, Disconnection}
+	return []Kind{Join, Leave, Removal, Reboot, Lock, Pause, Election, Change, Defragmentation, Repair, Recovery, Restore, Loss, Outage, Disconnection, Access}
 }
 
 // Cause says in one word why an event has begun. An outage has a [model.Reason] instead of these.

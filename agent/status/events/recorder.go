@@ -94,6 +94,15 @@ func (s RecorderState) Shown() List {
 // Learn adds the events from another place.
 func (r *Recorder) Learn(others List) { r.update(func() { r.add(others...) }) }
 
+// Done records what an operator's command has done outside of the agent's loop. It has failed if err is set.
+func (r *Recorder) Done(kind Kind, node model.InstanceID, began time.Time, detail string, err error) {
+	e, outcome, result := newEvent(kind, Beginning{Time: began, Node: node, Cause: Operator, Detail: detail}), Done, ""
+	if err != nil {
+		outcome, result = Failed, err.Error()
+	}
+	r.Learn(List{ended(e, time.Now(), outcome, result)})
+}
+
 // Decided records what a decision shows, and the beginning of its action. The view must not change afterwards.
 func (r *Recorder) Decided(v *model.View, d *model.Decision) {
 	r.update(func() {

@@ -12,7 +12,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorumd/quorumd/agent/api/control"
+	"github.com/quorumd/quorumd/agent/api/peer"
 	"github.com/quorumd/quorumd/agent/daemon"
+	"github.com/quorumd/quorumd/agent/etcd/grants"
 	"github.com/quorumd/quorumd/agent/host/record"
 	"github.com/quorumd/quorumd/agent/member/rollback"
 	"github.com/quorumd/quorumd/agent/tls/issuer"
@@ -24,7 +26,17 @@ import (
 type certificateFlags struct {
 	app                                        issuer.Application
 	parameter, region, caFile, writeCA, socket string
+	fullAccess                                 bool
 }
+
+// addCommon adds the flags that quorumd access grant has, too.
+func (f *certificateFlags) addCommon(cmd *cobra.Command) {
+	cmd.Flags().DurationVar(&f.app.Life, "lifetime", 365*24*time.Hour, "how long the certificate is valid")
+	cmd.Flags().StringVar(&f.writeCA, "write-ca", "", "also write the CAs that the application must trust to this file")
+	cli.SocketFlag(cmd, &f.socket)
+}
+
+func (f certificateFlags) onMember() bool { return f.parameter+f.caFile == "" }
 
 func CertificateCommand(a *cli.App) *cobra.Command {
 	var f certificateFlags
@@ -41,9 +53,12 @@ NAME is the common name of the certificate. If etcd's authentication is on, NAME
 user. Clients of etcd's HTTP gateway, such as Patroni, then need --gateway and a password. The
 application must also trust the CAs that --write-ca writes.
 
-quorumd cannot renew this certificate, and only a new CA revokes it. On a member, the command saves its date in
-etcd, and 'quorumd status' warns before that date. The warning ends with a new certificate for
-NAME, or with --forget.
+Without authentication, each certificate has full access. So a member then refuses a second
+name: use 'quorumd access grant', or add --full-access.
+
+To renew a certificate, issue it again. On a member, the command saves its date in etcd, and
+'quorumd status' warns before that date. The warning ends with a new certificate for NAME, or
+with --forget.
 
 With --node instead of NAME, the command replaces the certificates of this node's etcd with
 ones that last as long as the CA, or for --lifetime, because nothing renews them without the
@@ -53,6 +68,7 @@ agent. 'quorumd uninstall' includes this step. The agent must be stopped.`,
   quorumd certificate billing --parameter /quorumd/etcd/ca --region eu-central-1 > billing.pem
   quorumd certificate billing --ca etcd/ca.pem > billing.pem
   quorumd certificate patroni --gateway > patroni.pem
+  quorumd certificate workers --full-access > workers.pem
   quorumd certificate --node
   etcdctl --cacert ca.pem --cert billing.pem --key billing.pem get key`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -66,15 +82,14 @@ agent. 'quorumd uninstall' includes this step. The agent must be stopped.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.DurationVar(&f.app.Life, "lifetime", 365*24*time.Hour, "how long the certificate is valid")
+	flags.BoolVar(&f.fullAccess, "full-access", false, "let NAME do everything, also next to other applications")
 	flags.BoolVar(&f.app.Gateway, "gateway", false, "omit the common name, as etcd's HTTP gateway requires")
-	flags.StringVar(&f.writeCA, "write-ca", "", "also write the CAs that the application must trust to this file")
 	flags.StringVar(&f.parameter, "parameter", "", "the SSM parameter with the CA, on a machine that is not a member")
 	flags.StringVar(&f.region, "region", "", "region of --parameter (default: from AWS_REGION or your AWS profile)")
 	flags.StringVar(&f.caFile, "ca", "", "the file with the CA and its key, on a machine that is not a member")
 	flags.BoolVar(&forget, "forget", false, "issue nothing, and stop warning about the certificate of NAME")
 	flags.BoolVar(&node, "node", false, "give etcd on this node long-lived certificates, when you uninstall the agent")
-	cli.SocketFlag(cmd, &f.socket)
+	f.addCommon(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if node {
 			return certifyNode(cmd.Context(), a, flags, f.app.Life)
@@ -83,7 +98,7 @@ agent. 'quorumd uninstall' includes this step. The agent must be stopped.`,
 		if !forget {
 			return printCertificate(cmd.Context(), a, f)
 		}
-		for _, name := range []string{"lifetime", "gateway", "write-ca", "parameter", "region", "ca"} {
+		for _, name := range []string{"lifetime", "gateway", "full-access", "write-ca", "parameter", "region", "ca"} {
 			if flags.Changed(name) {
 				return cli.Mistake("--forget issues no certificate, and runs only on a member: omit --%s", name)
 			}
@@ -97,18 +112,46 @@ agent. 'quorumd uninstall' includes this step. The agent must be stopped.`,
 	return cmd
 }
 
-// printCertificate issues and prints a certificate. It saves the date last, because a saved date ends
-// the warning about the certificate that is still in use.
+// printCertificate issues and prints a certificate.
 func printCertificate(ctx context.Context, a *cli.App, f certificateFlags) error {
+	if f.fullAccess && !f.onMember() {
+		return cli.Mistake("--full-access needs the agent of a member: omit it, or omit --ca and --parameter")
+	}
 	issued, err := issue(ctx, a, f)
+	if err == nil {
+		err = writeCAs(a, f, issued)
+	}
+	if err == nil && f.onMember() {
+		err = admit(ctx, a, f)
+	}
 	if err != nil {
 		return err
 	}
-	if f.writeCA != "" {
-		if err := os.WriteFile(f.writeCA, trustedCAs(a, f, issued), 0o644); err != nil {
-			return fmt.Errorf("--write-ca: %w", err)
-		}
+	return printIssued(ctx, a, f, issued)
+}
+
+// admit lets the agent refuse a further name. The command also works without an agent, as after an uninstall.
+func admit(ctx context.Context, a *cli.App, f certificateFlags) error {
+	answer, err := askAccess(ctx, a, f.socket, control.AccessRequest{Admit: &grants.Admission{Name: f.app.Name, Gateway: f.app.Gateway, FullAccess: f.fullAccess}})
+	if errors.Is(err, peer.ErrUnreachable) || errors.Is(err, control.ErrNoAccess) {
+		return nil
 	}
+	sayAll(a, answer.Notes)
+	return err
+}
+
+func writeCAs(a *cli.App, f certificateFlags, issued issuer.Issued) error {
+	if f.writeCA == "" {
+		return nil
+	}
+	if err := os.WriteFile(f.writeCA, trustedCAs(a, f, issued), 0o644); err != nil {
+		return fmt.Errorf("--write-ca: %w", err)
+	}
+	return nil
+}
+
+// printIssued saves the date last, because a saved date ends the warning about the certificate that is still in use.
+func printIssued(ctx context.Context, a *cli.App, f certificateFlags, issued issuer.Issued) error {
 	if err := a.UI.WriteSecret(issued.Pair); err != nil {
 		return err
 	}
@@ -116,13 +159,13 @@ func printCertificate(ctx context.Context, a *cli.App, f certificateFlags) error
 	if len(issued.OldCAs) > 0 {
 		a.UI.Say("Restart the application with the new files, unless you know that it reads them for each connection.")
 	}
-	if f.parameter != "" || f.caFile != "" {
+	if !f.onMember() {
 		a.UI.Say("quorumd will not warn before that date, because it knows only the certificates that are issued on a member without --parameter or --ca.")
 		return nil
 	}
 	warn := issued.Expires.Add(-min(warnBeforeExpiry, time.Until(issued.Expires)/3))
 	// The certificate works without its date, and an operator may need it while etcd is down.
-	if err := noteCertificate(ctx, a, f.socket, control.Certificate{Name: f.app.Name, Warn: warn, Expires: issued.Expires, CA: issued.CA}); err != nil {
+	if err := noteCertificate(ctx, a, f.socket, control.Certificate{Name: f.app.Name, Warn: warn, Expires: issued.Expires, CA: issued.CA, Gateway: f.app.Gateway}); err != nil {
 		a.UI.Say("quorumd will not warn before that date: %s", cli.Clean(err.Error()))
 		return nil
 	}
@@ -134,7 +177,7 @@ func printCertificate(ctx context.Context, a *cli.App, f certificateFlags) error
 // ended it, because the operator can go back to it.
 func trustedCAs(a *cli.App, f certificateFlags, issued issuer.Issued) []byte {
 	old := issued.OldCAs
-	if onMember := f.parameter+f.caFile == ""; onMember {
+	if f.onMember() {
 		file, _, _ := a.QuietConfig().Certificates.Files()
 		accepted, _ := os.ReadFile(file) // without the file, no CA counts as ended
 		old = issued.OldCAsOf(accepted)
@@ -201,7 +244,7 @@ func noteCertificate(ctx context.Context, a *cli.App, socket string, c control.C
 
 // certifyNode runs quorumd certificate --node.
 func certifyNode(ctx context.Context, a *cli.App, flags *pflag.FlagSet, life time.Duration) error {
-	for _, name := range []string{"gateway", "write-ca", "parameter", "region", "ca", "forget"} {
+	for _, name := range []string{"gateway", "full-access", "write-ca", "parameter", "region", "ca", "forget"} {
 		if flags.Changed(name) {
 			return cli.Mistake("--node takes the CA and the names from quorumd.yaml: omit --%s", name)
 		}

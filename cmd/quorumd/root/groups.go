@@ -25,7 +25,7 @@ func addCommands(a *cli.App, root *cobra.Command) {
 	const lookAt, setUp = "Look at the cluster", "Set up"
 	group(lookAt, look.StatusCommand(a), look.HealthCommand(a), look.EventsCommand(a), look.TopCommand(a), look.DoctorCommand(a), look.ExplainCommand(a), look.DocsCommand(a), look.VerifyCommand(a), look.ConfigCommand(a), look.VersionCommand(a))
 	group("Maintain it", backups.BackupCommand(a), maintain.DefragCommand(a), maintain.RebootCommand(a), maintain.LockCommand(a), maintain.PauseCommand(a), maintain.ResumeCommand(a),
-		refusedWithOwner(a, maintain.RestartCommand(a)), maintain.CancelCommand(a), refusedWithOwner(a, maintain.RemoveCommand(a)), maintain.CertificateCommand(a), maintain.CACommand(a), maintain.EtcdctlCommand(a))
+		refusedWithOwner(a, maintain.RestartCommand(a)), maintain.CancelCommand(a), refusedWithOwner(a, maintain.RemoveCommand(a)), maintain.AccessCommand(a), maintain.CertificateCommand(a), maintain.CACommand(a), maintain.EtcdctlCommand(a))
 	withGuide := func(cmd *cobra.Command) *cobra.Command {
 		cmd.Long += "\n\n" + whichRepair
 		return refusedWithOwner(a, cmd)

@@ -78,8 +78,8 @@ Exit codes:
   3  the agent cannot be reached
   4  the agent refused the request; the message contains the reason
   5  quorumd status: the cluster is not ok; quorumd verify: the data differs
-  6  backup, top, restore --dry-run, kubeadm prepare: done, but the result is incomplete;
-     the message says what is missing
+  6  backup, top, restore --dry-run, kubeadm prepare, access revoke: done, but the result is
+     incomplete; the message says what is missing
 'quorumd health' has its own codes.`,
 		Example: `  quorumd status              # the state of the cluster, what to do, and all members
   quorumd explain AwaitLock   # meaning of a reason, and what to do

@@ -36,7 +36,7 @@ type application struct{ pair, cas string }
 // issue gives an application a new certificate and the CAs, as a member writes them.
 func (w *world) issue(name string) application {
 	a := application{filepath.Join(w.Dir(), name+".pem"), filepath.Join(w.Dir(), name+"-ca.pem")}
-	out := get(w.command(w.threeHosts()[0], "certificate", name, "--write-ca", a.cas))
+	out := get(w.command(w.threeHosts()[0], "certificate", name, "--full-access", "--write-ca", a.cas))
 	const end = "-----END PRIVATE KEY-----\n"
 	pair, _, _ := strings.Cut(out, end)
 	must(testca.Replace(a.pair, []byte(pair+end)))

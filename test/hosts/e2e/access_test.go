@@ -5,7 +5,6 @@ package e2e
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +13,7 @@ import (
 )
 
 // TestAccess tries each cell of the table in docs/security.md against a cluster of quorumd init --nodes, before and
-// after the manual's steps that turn on etcd's authentication.
+// after the manual's grants, which turn on etcd's authentication.
 func TestAccess(t *testing.T) {
 	t.Parallel()
 	cells := accessCells(t, ownMachinesColumn)
@@ -26,8 +25,9 @@ func TestAccess(t *testing.T) {
 	l := newAccessLab(s, accessPlatform{cluster: "etcd", certificates: "/etc/ssl/certs/etcd", ca: "/etc/ssl/certs/etcd/ca.pem", caKey: "/etc/quorumd/ca.pem",
 		peer: "--cert /etc/ssl/certs/etcd/peer.pem", etcdctl: manualBlock(s, "clients.md", "dir=/etc/ssl/certs/etcd")})
 	l.application.certificate = l.pair("quorumd certificate billing 2>/dev/null")
-	l.gateway = actor{certificate: l.pair("quorumd certificate patroni --gateway 2>/dev/null"), usesGateway: true}
-	l.admin.certificate = l.pair("quorumd certificate operator --gateway 2>/dev/null")
+	l.node.refuses("quorumd certificate patroni --gateway", "quorumd access grant patroni")
+	l.gateway = actor{certificate: l.pair("quorumd certificate patroni --gateway --full-access 2>/dev/null"), usesGateway: true}
+	l.admin.certificate = l.pair("quorumd certificate operator --gateway --full-access 2>/dev/null")
 	keys, err := backupkey.Parse(l.node.run("cat /etc/quorumd/backup.key"), "backup.key")
 	l.must(err)
 	l.admin.backupKeys = &keys
@@ -141,16 +141,11 @@ func manualBlock(s *staticCluster, page, text string) string {
 	return block + "\n"
 }
 
-// asksForPassword matches the commands that read a password from a terminal.
-var asksForPassword = regexp.MustCompile(`(?m)user add (\w+)$`)
-
-// turnOnAuthentication creates the users of docs/clients.md, and types the steps of docs/tls.md.
+// turnOnAuthentication types the grants of docs/clients.md. The test's own actor logs in as root.
 func (l *accessLab) turnOnAuthentication() {
-	steps := asksForPassword.ReplaceAllString(manualBlock(l.staticCluster, "tls.md", "etcdctl auth enable"), "$0 --new-user-password password-of-$1")
-	for _, name := range []string{"billing", "patroni"} {
-		steps = manualBlock(l.staticCluster, "clients.md", "etcdctl role add "+name) + steps
-	}
-	l.node.run("cd /root; echo " + patroniPassword + " >password\n" + l.platform.etcdctl + steps)
+	steps := manualBlock(l.staticCluster, "clients.md", "access grant patroni") + manualBlock(l.staticCluster, "clients.md", "access grant billing")
+	l.node.run("cd /root; echo " + patroniPassword + " >password\n" + strings.ReplaceAll(steps, " > ", " --yes > ") +
+		l.platform.etcdctl + "echo " + rootPassword + " | etcdctl user passwd root --interactive=false")
 	l.authentication, l.admin.user, l.admin.password = true, "root", rootPassword
 	l.node.await("quorumd status | tr '\\n' ' ' | grep '^etcd OK: 3 of 3.* do: nothing'")
 }

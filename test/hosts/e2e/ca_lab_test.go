@@ -70,7 +70,7 @@ type client struct {
 
 // issue returns a client with a certificate from a member. Its trusted CAs are those of --write-ca.
 func (l caLab) issue(name string) client {
-	l.home.await("cd /root; quorumd certificate " + name + " --write-ca trusted.pem 2>said >pair.pem; ! grep 'will not warn' said")
+	l.home.await("cd /root; quorumd certificate " + name + " --full-access --write-ca trusted.pem 2>said >pair.pem; ! grep 'will not warn' said")
 	c := client{l.readPair(), x509.NewCertPool()}
 	c.cas.AppendCertsFromPEM([]byte(l.home.run("cat /root/trusted.pem")))
 	return c

@@ -27,20 +27,31 @@ func withLifetime(life time.Duration, commands string) string {
 	return fmt.Sprintf("quorumd() { command quorumd \"$@\" --lifetime %s; }\n%s", life, commands)
 }
 
-// issueCertificates issues the certificates on a member, and copies them to the clients' machine. That
-// machine then issues the certificate of the Go program again.
-func (a *applications) issueCertificates(ctx context.Context, life time.Duration) {
-	out := a.onMember(ctx, withLifetime(life, a.page.OnMember))
-	if strings.Count(out, "The certificate expires on ") != 3 || strings.Count(out, "'quorumd status' warns from ") != 3 {
-		a.t.Errorf("the commands do not print the dates of three certificates:\n%s", out)
-	}
-	for _, name := range []string{"kubernetes.pem", "patroni.pem", "ca.pem"} {
+// granting answers the questions of grants, and keeps the access of the test's own clients.
+func granting(grants string) string {
+	return "echo " + clients.Password + " > password\n" + strings.ReplaceAll(grants, " > ", " --keep application --yes > ")
+}
+
+// deliver copies files from a member to the clients' machine.
+func (a *applications) deliver(ctx context.Context, names ...string) {
+	for _, name := range names {
 		data, err := a.Host(a.Instances()[0].ID).ReadFile("/root/" + name)
 		a.must(err)
 		path := clients.Dir + "/" + name
 		a.must(a.machine.WriteFile(path+".new", data, 0o644))
 		a.exec(ctx, a.machine.Host, "mv", path+".new", path)
 	}
+}
+
+// issueCertificates runs the grants on a member, and copies the certificates to the clients' machine. That
+// machine then issues the certificate of the Go program again.
+func (a *applications) issueCertificates(ctx context.Context, life time.Duration) {
+	a.awaitOK(ctx)
+	out := a.onMember(ctx, withLifetime(life, granting(a.page.Grants)))
+	if strings.Count(out, "The certificate expires on ") != 3 || strings.Count(out, "'quorumd status' warns from ") != 3 {
+		a.t.Errorf("the commands do not print the dates of three certificates:\n%s", out)
+	}
+	a.deliver(ctx, "kubernetes.pem", "patroni.pem", "ca.pem")
 	a.exec(ctx, a.machine.Host, "env", "--chdir="+clients.Dir, "AWS_ENDPOINT_URL=http://"+a.cfg.awsAddress().String(),
 		"AWS_ACCESS_KEY_ID=operator", "AWS_SECRET_ACCESS_KEY=secret", "bash", "-ec", withLifetime(life, a.page.Elsewhere))
 }
@@ -74,4 +85,12 @@ func (a *applications) awaitCertificateWarning(ctx context.Context, want bool) {
 			return nil
 		})
 	}
+}
+
+// awaitOK waits until the agent that gets the commands has seen all members serve.
+func (a *applications) awaitOK(ctx context.Context) {
+	a.await(ctx, "the status to be OK", func(ctx context.Context) error {
+		_, err := a.Host(a.Instances()[0].ID).Exec(ctx, "sh", "-c", "quorumd status | grep '^etcd OK: 3 of 3'")
+		return err
+	})
 }

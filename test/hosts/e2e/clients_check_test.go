@@ -30,6 +30,7 @@ type applications struct {
 	writers []*clientWriter
 
 	runs      map[string]string // the run of each unit
+	paused    map[string]int    // the bytes of a unit's log until it has got its password
 	holder    string            // of kube-scheduler's lease
 	primary   string            // when PostgreSQL started
 	demotions int               // of PostgreSQL, until that start
@@ -123,7 +124,7 @@ func (a *applications) check(s stage) {
 	for _, unit := range clients.Units {
 		log, err := a.machine.Journal(ctx, unit)
 		a.must(err)
-		if line := denied.Find(log); line != nil {
+		if line := denied.Find(log[a.paused[unit]:]); line != nil {
 			a.t.Errorf("%s: the user of %s lacks a permission: %s", s.name, unit, line)
 		}
 		run, err := a.machine.Run(ctx, unit)

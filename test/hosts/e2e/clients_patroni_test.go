@@ -16,6 +16,9 @@ import (
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
+// patroniLogin matches the settings that Patroni needs only with authentication.
+var patroniLogin = regexp.MustCompile(`(?m)^  (username|password):.*\n`)
+
 // TestClientsPatroniRestore types the steps of docs/clients.md to restore a moment at which another node was Patroni's
 // primary. The primary must stay. etcd has no users, as that page advises for Patroni 4.0.
 func TestClientsPatroniRestore(t *testing.T) {
@@ -23,7 +26,7 @@ func TestClientsPatroniRestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page.Patroni = regexp.MustCompile(`(?m)^  (username|password):.*\n`).ReplaceAllString(page.Patroni, "")
+	page.Patroni = patroniLogin.ReplaceAllString(page.Patroni, "")
 	const backups = "backup: {url: 'file:///var/lib/backups', log: {every: 2s}}\n"
 	f := newIssued(t, Config{Agent: "certificates: {ca: " + caParameter + "}\n" + backups + page.Endpoint,
 		Provision: func(h *systemdlab.Host) error { return h.WriteFile("/var/lib/backups/.keep", nil, 0o600) }})
@@ -31,7 +34,8 @@ func TestClientsPatroniRestore(t *testing.T) {
 	ctx := f.Within(forBootstrap + 10*time.Minute)
 	a.boot(ctx)
 	f.Settle(ctx)
-	a.issueCertificates(ctx, time.Hour)
+	a.onMember(ctx, "quorumd certificate patroni --gateway --write-ca ca.pem > patroni.pem")
+	a.deliver(ctx, "patroni.pem", "ca.pem")
 	moment := a.switchOver(ctx)
 	before := a.patroniRoles(ctx)
 	a.restoreForPatroni(ctx, moment)

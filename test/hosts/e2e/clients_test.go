@@ -55,7 +55,7 @@ func TestClients(t *testing.T) {
 	ctx := f.Within(forBootstrap + 5*time.Minute) // the first run also builds the Go program
 	a.boot(ctx)
 	f.Settle(ctx)
-	a.enableAuth(ctx)
+	a.fillLog(ctx)
 	if selected[0].name == "certificates" {
 		a.issueCertificates(ctx, firstLifetime)
 	} else {
@@ -96,8 +96,7 @@ func (a *applications) withEtcd(use func(*clientv3.Client)) {
 // index 1 must not reach the index in their tokens during the test.
 const oldEntries = 4000
 
-// enableAuth creates the users of the page, of the agents and of the test.
-func (a *applications) enableAuth(ctx context.Context) {
+func (a *applications) fillLog(ctx context.Context) {
 	a.withEtcd(func(client *clientv3.Client) {
 		errs := make(chan error)
 		const writers = 100
@@ -113,13 +112,7 @@ func (a *applications) enableAuth(ctx context.Context) {
 		for range writers {
 			a.must(<-errs)
 		}
-		_, err := client.UserAddWithOptions(ctx, "application", "", &clientv3.UserAddOptions{NoPassword: true})
-		a.must(err)
-		_, err = client.UserGrantRole(ctx, "application", "root")
-		a.must(err)
-		a.must(fleetcheck.EnableAuth(ctx, client, "quorumd", "unused"))
 	})
-	a.onMember(ctx, "echo "+clients.Password+" > password\n"+a.page.Etcdctl+a.page.Users)
 }
 
 // replaceAll replaces the nodes like an instance refresh.

@@ -44,7 +44,7 @@ func (o *ownMachines) reloadCertificate() *atomic.Pointer[tls.Certificate] {
 func (o *ownMachines) replaceStolenCA(pair *atomic.Pointer[tls.Certificate]) {
 	a, b := o.all[0], o.all[1]
 	o.computer.run("cd /root; cp -a etcd stolen; cp trusted.pem old-ca.pem; quorumd certificate root --ca stolen/ca.pem >thief.pem")
-	a.run("quorumd certificate reports >/dev/null")
+	a.run("quorumd certificate reports --full-access >/dev/null")
 
 	before := o.etcdRuns()
 	o.said(o.computer.run(o.typed(tlsPage, "ca replace --dir")))

@@ -51,7 +51,7 @@ func (c *coreOS) bootstrap() {
 
 // newClient returns an application with a certificate of the node's present CA.
 func (c *coreOS) newClient(name string) application {
-	return newApplication(c.guest, c.run("quorumd certificate "+name+" --write-ca /root/trusted.pem"), c.run("cat /root/trusted.pem"))
+	return newApplication(c.guest, c.run("quorumd certificate "+name+" --full-access --write-ca /root/trusted.pem"), c.run("cat /root/trusted.pem"))
 }
 
 // freeze pauses the container twice. An operator ends the first pause, and the agent the second one.

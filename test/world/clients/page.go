@@ -20,11 +20,9 @@ const (
 type Page struct {
 	// Endpoint is the section of quorumd.yaml with the DNS name.
 	Endpoint string
-	// Etcdctl sets the variables for etcdctl on a member, and Users creates the users of all clients.
-	Etcdctl, Users string
-	// OnMember issues the certificates of all clients. Elsewhere issues the one of the Go program on
-	// another machine. Forget ends the warning about it.
-	OnMember, Elsewhere, Forget string
+	// Grants gives all clients their keys and certificates, Patroni first. Elsewhere issues the certificate of the Go
+	// program on another machine. Forget ends the warning about it.
+	Grants, Elsewhere, Forget string
 	// Kubernetes has flags of kube-apiserver, Patroni has YAML, and Go has the function connect.
 	Kubernetes, Patroni, Go string
 	// Text is the whole page.
@@ -60,9 +58,7 @@ func ReadPage() (p Page, err error) {
 	}
 	p = Page{
 		Endpoint:   blocks("endpoint:"),
-		Etcdctl:    blocks("export ETCDCTL_"),
-		Users:      blocks("role add kubernetes", "role add patroni", "role add billing"),
-		OnMember:   blocks("certificate kubernetes", "certificate patroni", "certificate billing --write-ca"),
+		Grants:     blocks("access grant patroni", "access grant kubernetes", "access grant billing"),
 		Elsewhere:  blocks("--parameter"),
 		Forget:     blocks("--forget"),
 		Kubernetes: blocks("--etcd-servers"),

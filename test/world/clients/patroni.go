@@ -47,7 +47,7 @@ func (m *Machine) addPatroni(p Page) error {
 		file := "/etc/" + strings.TrimSuffix(node.unit, ".service") + ".yaml"
 		config := strings.ReplaceAll(p.Patroni, "PASSWORD", Password) +
 			fmt.Sprintf(patroniConfig, node.name, m.Addr(), 8008+i, 5432+i, strings.TrimPrefix(found[0], m.Spec.Root))
-		err = errors.Join(err, m.WriteFile(file, []byte(config), 0o644), m.addUnit(node.unit, "User=postgres\nExecStart=/usr/bin/patroni "+file))
+		err = errors.Join(err, m.WriteFile(file, []byte(config), 0o644), m.addUnit(node.unit, "User=postgres\nKillMode=process\nExecStart=/usr/bin/patroni "+file))
 	}
 	return err
 }
