@@ -158,7 +158,7 @@ func TestRevokedCertificate(t *testing.T) {
 	l.refused(`reports`)(l.Revoke(l.ctx, "reprots", false))
 	l.refused("administrator")(l.Revoke(l.ctx, root, false))
 	open := reports.Watch(l.ctx, "/billing/card", clientv3.WithCreatedNotify())
-	l.must((<-open).Err())
+	l.must(firstErr(open))
 	_, err := l.Revoke(l.ctx, "reports", false)
 	l.must(err)
 	l.wantList(true, "billing read-write /billing/*; reports revoked")
@@ -203,7 +203,7 @@ func TestRevokedCertificate(t *testing.T) {
 		}
 	}
 	for what, err := range map[string]error{
-		"a new watch": (<-reports.Watch(clientv3.WithRequireLeader(ctx), "/billing/card", clientv3.WithCreatedNotify())).Err(), "a snapshot": noSnapshot,
+		"a new watch": firstErr(reports.Watch(clientv3.WithRequireLeader(ctx), "/billing/card", clientv3.WithCreatedNotify())), "a snapshot": noSnapshot,
 		"the keys of a lease": errOf(reports.TimeToLive(ctx, held.ID, clientv3.WithAttachedKeys())), "the end of a lease with keys": errOf(reports.Revoke(ctx, held.ID)),
 		"a compaction": errOf(reports.Compact(ctx, put.Header.Revision)), "a defragmentation": errOf(reports.Defragment(ctx, url)), "a hash": errOf(reports.HashKV(ctx, url, 0)),
 		"a removal": errOf(reports.MemberRemove(ctx, members.Members[0].ID+1)), "a new user": errOf(reports.UserAdd(ctx, "new", "secret")),
@@ -217,6 +217,11 @@ func TestRevokedCertificate(t *testing.T) {
 	l.refused("is revoked")(l.Admit(l.ctx, Admission{Name: "reports", FullAccess: true}, nil))
 	l.wantText(l.grant(prefixes("reports", "/reports/")), "lets its earlier certificates in again")
 	l.can(reports, "/reports/may", "rw")
+}
+
+func firstErr(watch clientv3.WatchChan) error {
+	first := <-watch
+	return first.Err()
 }
 
 func errOf[T any](_ T, err error) error { return err }

@@ -86,7 +86,8 @@ func TestAccess(t *testing.T) {
 	}
 
 	watch := reports.Watch(n.ctx, "/billing/totals/may", clientv3.WithCreatedNotify())
-	n.must((<-watch).Err())
+	created := <-watch
+	n.must(created.Err())
 	n.run("access", "revoke", "reports", "--yes")
 	_, err = billing.Put(n.ctx, "/billing/totals/may", "secret")
 	n.must(err)
