@@ -67,6 +67,10 @@ func (n *node) grantsOf(client *etcd.Client) grants.Cluster {
 // examineForGrant adds what only a grant needs to know.
 func (n *node) examineForGrant(ctx context.Context, c *grants.Cluster, s peer.Status) {
 	examineMembers(c, s)
+	if e := n.cfg.Etcd; e.Username != "" {
+		password, _ := certs.NewSecret(e.PasswordFile).Read() // without it, the certificate is the only login, as before
+		c.AgentsLogin = grants.Login{User: e.Username, Password: password}
+	}
 	ctx, cancel := context.WithTimeout(ctx, etcdunit.SystemdTimeout)
 	defer cancel()
 	next, err := nextStartOf(ctx, n.cfg.Etcd.Unit)

@@ -2,10 +2,12 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/etcd/grants"
@@ -90,11 +92,14 @@ func (n *node) followAccess(ctx context.Context, client *etcd.Client, recorder *
 			continue
 		}
 		list, err := n.grantsOf(client).List(ctx)
-		if err != nil { // quorumd access list shows the error
+		switch {
+		case err == nil:
+			n.applications.Store(&list)
+			shown = now
+		case errors.Is(err, rpctypes.ErrPermissionDenied): // the agent lacks the role root, and etcd would log each further try
+			shown = now
+		default: // quorumd access list shows the error
 			pause = accessAgain
-			continue
 		}
-		n.applications.Store(&list)
-		shown = now
 	}
 }

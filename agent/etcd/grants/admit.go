@@ -103,6 +103,8 @@ func (p *plan) admitUser(ctx context.Context, a Admission) (Outcome, error) {
 	switch {
 	case p.isRevoked(a.Name):
 		return Outcome{}, refuse("%s is revoked: choose another name, or let it in again with 'quorumd access grant'", a.Name)
+	case p.certificates[a.Name].Gateway && !a.Gateway:
+		return Outcome{}, refuse("%s uses etcd's HTTP gateway, which would refuse this certificate: add --gateway, or if that has changed, first run: %s", a.Name, shell.Command("quorumd certificate --forget", a.Name))
 	case !a.FullAccess && !p.hasUser(a.Name):
 		p.note("etcd has no user %s, so this certificate reaches no key without a login or a grant, such as: %s", a.Name, a.grantCommand())
 	case !a.FullAccess, p.isRoot(a.Name):

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/model/shell"
 	"github.com/quorumd/quorumd/agent/tls/issuer"
 )
 
@@ -145,7 +146,8 @@ func (c Cluster) Grant(ctx context.Context, g Grant, check bool) (Outcome, error
 	case presets[g.Preset].compacts && !c.Compacts:
 		return Outcome{}, refuse("with a grant, %s may not compact etcd's history, so the database would fill up: first set etcd.compaction, and restart the members (docs/operate.md, Compaction)", g.Preset)
 	case p.certificates[g.Name].Gateway && g.Password == "":
-		return Outcome{}, refuse("%s has a certificate for etcd's HTTP gateway, and so needs a password: add --password-file FILE", g.Name)
+		return Outcome{}, refuse("%s has a certificate for etcd's HTTP gateway, and so needs a password: add --password-file FILE, or if that has changed, first run: %s",
+			g.Name, shell.Command("quorumd certificate --forget", g.Name))
 	case p.enabled && slices.ContainsFunc(g.Keep, func(name string) bool { return !p.isRoot(name) }):
 		return Outcome{}, refuse("authentication is already on: omit --keep, and give each of these names a grant")
 	}

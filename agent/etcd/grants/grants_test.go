@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -97,6 +98,7 @@ func TestFirstGrantLocksNobodyOut(t *testing.T) {
 		l.refused(want)(l.Grant(l.ctx, billing, false))
 		l.can(c, key, "rw")
 	}
+	l.Agents, l.AgentsLogin = append(l.Agents, "agent"), Login{"agent", "of-the-agents"}
 	l.issue("patroni", true)
 	l.refused("would lock out patroni")(l.Grant(l.ctx, billing, false))
 	l.refused("needs a password")(l.Grant(l.ctx, prefixes("patroni", "/service/"), false))
@@ -115,7 +117,10 @@ func TestFirstGrantLocksNobodyOut(t *testing.T) {
 	l.wantText(l.grant(patroni), "gets a new password")
 	_, err := c.Authenticate(l.ctx, "patroni", "second")
 	l.must(err)
+	_, err = c.Authenticate(l.ctx, "agent", "of-the-agents")
+	l.must(err)
 	l.wantList(true, "patroni read-write /billing/*, /service/*")
+	l.refused("add --gateway")(l.Admit(l.ctx, Admission{Name: "patroni"}, nil))
 }
 
 // TestRepeatContinues cuts each call of a first grant and of a revocation.
@@ -148,6 +153,8 @@ func TestRepeatContinues(t *testing.T) {
 		l.must(err)
 	}
 }
+
+var refusal = regexp.MustCompile(`permission denied|user (name )?not found`)
 
 // TestRevokedCertificate tries what docs/clients.md says about it.
 func TestRevokedCertificate(t *testing.T) {
@@ -209,7 +216,7 @@ func TestRevokedCertificate(t *testing.T) {
 		"a removal": errOf(reports.MemberRemove(ctx, members.Members[0].ID+1)), "a new user": errOf(reports.UserAdd(ctx, "new", "secret")),
 		"the end of an alarm": errOf(reports.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: 1, Alarm: 1})),
 	} {
-		if err == nil || !strings.Contains(err.Error(), "permission denied") && !strings.Contains(err.Error(), "user name not found") {
+		if err == nil || !refusal.MatchString(err.Error()) {
 			t.Errorf("%s is not refused: %v", what, err)
 		}
 	}

@@ -31,7 +31,7 @@ func (c Cluster) Revoke(ctx context.Context, name string, check bool) (Outcome, 
 	p.Event = name + " is revoked"
 	// The user goes first, because a full database refuses only the record.
 	if p.hasUser(name) {
-		p.ask("%s loses its access to all keys, which stay in etcd.", name)
+		p.ask("%s loses its access to all keys. They stay in etcd, unless they have a lease.", name)
 		p.deleteUser(name)
 	}
 	if _, isSaved := p.revoked[name]; !isSaved || p.hasCertificate(name) {

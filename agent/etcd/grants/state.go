@@ -34,6 +34,8 @@ type Cluster struct {
 	Etcd Etcd
 	// Agents are the names of the agents' users. The first one is in the certificates that they issue.
 	Agents []string
+	// AgentsLogin is what their configuration has for connections without a certificate. It can be zero.
+	AgentsLogin Login
 	// Voters are the client URLs of the voters. This node's own is first.
 	Voters []string
 	// NotNow is why no grant can begin, and NoAuthentication why none can turn authentication on. Each can be "".
@@ -41,6 +43,9 @@ type Cluster struct {
 	// Compacts reports whether etcd compacts its history itself.
 	Compacts bool
 }
+
+// Login is a user with its password.
+type Login struct{ User, Password string }
 
 // state is the result of one read.
 type state struct {

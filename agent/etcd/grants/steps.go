@@ -95,7 +95,11 @@ func (p *plan) giveRole(name, role string) {
 func (p *plan) makeRoot(name string) {
 	p.addRole(root)
 	if !p.hasUser(name) {
-		p.addUser(name, "")
+		password := ""
+		if name == p.AgentsLogin.User {
+			password = p.AgentsLogin.Password
+		}
+		p.addUser(name, password)
 	}
 	if !p.isRoot(name) {
 		p.giveRole(name, root)

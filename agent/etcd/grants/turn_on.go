@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,7 @@ func (p *plan) turnOn(ctx context.Context, g Grant) error {
 		p.note("These names still have full access, until each gets a grant: %s", names)
 		p.Event += "; full access stays for " + names
 	}
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(kept, root, p.Agents[0])))) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(kept, root, p.Agents[0], cmp.Or(p.AgentsLogin.User, root))))) {
 		p.makeRoot(name)
 	}
 	p.steps = append(p.steps, step{"turn authentication on", p.enable})

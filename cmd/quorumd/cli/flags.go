@@ -15,7 +15,7 @@ import (
 
 // The flags whose values the shell completes with files, or only with directories.
 var (
-	fileFlags      = []string{"backup-key", "binary", "ca", "ca-file", "cert-file", "config", "file", "key-file", "socket", "ssh-key", "write-ca"}
+	fileFlags      = []string{"backup-key", "binary", "ca", "ca-file", "cert-file", "config", "file", "key-file", "password-file", "socket", "ssh-key", "write-ca"}
 	directoryFlags = []string{"data-dir", "dir", "state-dir"}
 )
 
