@@ -169,6 +169,8 @@ type Application struct {
 	Rights []Right `json:"rights"`
 	// Expires is the end of the newest certificate that a member has issued for it.
 	Expires time.Time `json:"certificate_expires,omitzero"`
+	// Gateway reports whether that certificate is for etcd's HTTP gateway.
+	Gateway bool `json:"gateway,omitempty"`
 }
 
 // List is the JSON of quorumd access list.
@@ -194,7 +196,7 @@ func (c Cluster) List(ctx context.Context) (List, error) {
 }
 
 func (s state) application(name string) Application {
-	a := Application{Name: name, Access: None, Rights: []Right{}, Expires: s.certificates[name].Expires}
+	a := Application{Name: name, Access: None, Rights: []Right{}, Expires: s.certificates[name].Expires, Gateway: s.certificates[name].Gateway}
 	if a.Expires.IsZero() {
 		a.Expires = s.revoked[name].Expires
 	}

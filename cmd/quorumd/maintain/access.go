@@ -131,7 +131,7 @@ func revoke(ctx context.Context, a *cli.App, socket, name string, restart, yes b
 			answer, err := askAccess(ctx, a, socket, control.AccessRequest{Revoke: name, Check: true})
 			if questions = answer.Questions; err == nil && restart {
 				var more []string
-				more, noRestart = restartQuestions(ctx, a, agent)
+				more, noRestart = restartQuestions(ctx, a, agent, name)
 				questions = append(questions, more...)
 			}
 			return questions, err
@@ -161,7 +161,7 @@ func revoke(ctx context.Context, a *cli.App, socket, name string, restart, yes b
 }
 
 // restartQuestions returns an error if the members cannot all restart.
-func restartQuestions(ctx context.Context, a *cli.App, agent *control.Client) ([]string, error) {
+func restartQuestions(ctx context.Context, a *cli.App, agent *control.Client, revoked string) ([]string, error) {
 	status, err := awaitAgents(ctx, agent, true)
 	if err != nil {
 		return nil, err
@@ -174,7 +174,13 @@ func restartQuestions(ctx context.Context, a *cli.App, agent *control.Client) ([
 	for _, line := range pending {
 		questions = append(questions, "The restart also applies this pending change on "+line+".")
 	}
-	return questions, nil
+	answer, err := agent.Access(ctx, control.AccessRequest{})
+	for _, app := range answer.List.Applications {
+		if app.Gateway && app.Name != revoked {
+			questions = append(questions, app.Name+" must then log in again. If it is Patroni 4.0, pause it first, or it can demote its primary (docs/clients.md, A Patroni that already runs).")
+		}
+	}
+	return questions, err
 }
 
 // endWatches restarts each member. Requests that were already under way do not count, because they can skip a member.

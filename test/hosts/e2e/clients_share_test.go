@@ -42,11 +42,8 @@ quorumd certificate billing --full-access > billing.pem`)
 	a.start(ctx)
 
 	f.step("grants", 2*forOneChange, func(ctx context.Context) {
-		primary := a.primary
 		a.grantWhileRunning(ctx, login)
-		if a.check(stage{name: "grants"}); a.primary != primary {
-			t.Errorf("PostgreSQL has restarted at %s", a.primary)
-		}
+		a.check(stage{name: "grants"})
 		a.checkSeparation(ctx)
 	})
 	f.step("replacement", 3*forOneChange, func(ctx context.Context) {
@@ -58,18 +55,26 @@ quorumd certificate billing --full-access > billing.pem`)
 	f.step("revocation", 3*forOneChange, a.revokeKubernetes)
 }
 
-// grantWhileRunning types the steps of docs/clients.md for a Patroni that already runs.
+// grantWhileRunning types the two grants of docs/clients.md.
 func (a *applications) grantWhileRunning(ctx context.Context, login string) {
 	m, grants := a.machine, strings.SplitAfter(a.page.Grants, "\n")
 	a.awaitOK(ctx)
 	if out := a.onMember(ctx, "! "+strings.ReplaceAll(grants[1], " > kubernetes.pem", " --yes")); !strings.Contains(out, "would lock out patroni") {
 		a.t.Fatalf("the grant for Kubernetes does not wait for that of Patroni:\n%s", out)
 	}
+	a.whilePaused(ctx, func() {
+		a.t.Log(a.onMember(ctx, granting(grants[0]+grants[1])+"quorumd access list"))
+		config, err := m.ReadFile("/etc/patroni.yaml")
+		a.must(err)
+		a.must(m.WriteFile("/etc/patroni.yaml", []byte(strings.Replace(string(config), "etcd3:\n", "etcd3:\n"+login, 1)), 0o644))
+	})
+}
+
+// whilePaused types the steps of docs/clients.md around a change. PostgreSQL must stay primary.
+func (a *applications) whilePaused(ctx context.Context, change func()) {
+	m := a.machine
 	a.typed(ctx, m.Host, "clients.md", "pause --wait")
-	a.t.Log(a.onMember(ctx, granting(grants[0]+grants[1])+"quorumd access list"))
-	config, err := m.ReadFile("/etc/patroni.yaml")
-	a.must(err)
-	a.must(m.WriteFile("/etc/patroni.yaml", []byte(strings.Replace(string(config), "etcd3:\n", "etcd3:\n"+login, 1)), 0o644))
+	change()
 	a.typed(ctx, m.Host, "clients.md", "systemctl restart patroni")
 	log, err := m.Journal(ctx, clients.Patroni)
 	a.must(err)
@@ -78,6 +83,9 @@ func (a *applications) grantWhileRunning(ctx context.Context, login string) {
 	a.must(err)
 	a.await(ctx, "Patroni to write with its password", func(ctx context.Context) error { return m.SetInPatroni(ctx, "with_password") })
 	a.typed(ctx, m.Host, "clients.md", "resume --wait")
+	if since, err := m.PrimarySince(ctx); err != nil || since != a.primary {
+		a.t.Errorf("PostgreSQL is primary since %s instead of %s: %v", since, a.primary, err)
+	}
 }
 
 // asKubernetes returns a client with the files of kube-apiserver.
@@ -123,7 +131,12 @@ post kv/range '{"key": "'$(printf %s/ $4 | base64)'", "range_end": "'$(printf %s
 func (a *applications) revokeKubernetes(ctx context.Context) {
 	m := a.machine
 	a.awaitOK(ctx)
-	a.t.Log(a.onMember(ctx, "quorumd access revoke kubernetes --yes; quorumd access list; quorumd events | grep access"))
+	a.whilePaused(ctx, func() {
+		out := a.onMember(ctx, "quorumd access revoke kubernetes --yes; quorumd access list")
+		if a.t.Log(out); !strings.Contains(out, "pause it first") {
+			a.t.Error("the command does not say what its restarts mean for Patroni")
+		}
+	})
 	a.Settle(ctx)
 	if err := m.CreateConfigMap(ctx, "revoked"); err == nil {
 		a.t.Error("kube-apiserver still writes")
