@@ -61,7 +61,7 @@ var (
 	OldCAAccepted = warning("OldCAAccepted", 0, badCertificate, "{text}", none).
 			explained("`quorumd ca replace` has begun to replace the CA, and certificates of the old CA still have access. Or the members still accept a CA that has only signed theirs. The warning ends when new connections show that no member accepts them. That must happen before the old CA expires.", "Run `quorumd ca status`, which names the members and applications that still use the old CA. Give each of these applications a new certificate, and restart it. Then run `quorumd ca finish`. A CA that has only signed the cluster's needs other steps (docs/certificates.md, An intermediate CA).")
 	AncestorAccepted = OldCAAccepted.or("each certificate of {text} has access, although that CA has only signed the cluster's",
-		decide("To end that, follow the steps in", "quorumd docs certificates an-intermediate-ca"))
+		decide("For the steps that end it, run", "quorumd docs certificates an-intermediate-ca"))
 	OldCAStored = warning("OldCAStored", 0, badCertificate, "{text}", none).
 			explained("No member accepts the old CA, but the place from which new nodes read the CA still has it. A new node that reaches no other agent would accept it again, for example after the loss of all nodes.", "On your own computer, run the command `quorumd ca forget` from the warning, with the flags of `quorumd ca replace`. If the CA is in a file, then give each machine that file, for example with the script of `quorumd init --nodes`.")
 
