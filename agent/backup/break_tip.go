@@ -69,11 +69,15 @@ func (s *Store) Tip(ctx context.Context, cluster model.ClusterID) (t Tip, _ erro
 
 // regularFiles leaves out the last data of nodes. It can be old, or have entries that were never committed.
 func regularFiles(found []file) []file {
-	isOther := func(f file) bool { return !strings.HasPrefix(f.name, regularDir) }
-	if !slices.ContainsFunc(found, isOther) {
-		return found
+	n := 0
+	for n < len(found) && strings.HasPrefix(found[n].name, regularDir) {
+		n++
 	}
-	return slices.DeleteFunc(slices.Clone(found), isOther)
+	isRegular := func(f file) bool { return strings.HasPrefix(f.name, regularDir) }
+	if !slices.ContainsFunc(found[n:], isRegular) { // as after filesOf
+		return found[:n:n]
+	}
+	return only(found, isRegular)
 }
 
 // RecordBreak ends the history of a tip, unless it has no files, or another agent has ended it since. lost is an entry

@@ -53,7 +53,7 @@ func (all breaks) filesIn(history int, found []file) []file {
 	if len(all) == 0 {
 		return found
 	}
-	return slices.DeleteFunc(slices.Clone(found), func(f file) bool { return all.historyOfSnapshot(f.name) != history })
+	return only(found, func(f file) bool { return all.historyOfSnapshot(f.name) == history })
 }
 
 func (all breaks) currentFiles(found []file) []file { return all.filesIn(len(all), found) }

@@ -92,12 +92,18 @@ func (s *Store) preferConfirmed(ctx context.Context, found []file, newest Snapsh
 
 // newestConfirmed returns the name of the confirmed snapshot with the most writes, or "".
 func (s *Store) newestConfirmed(ctx context.Context, found []file) string {
-	confirmed := confirmedAmong(found)
-	found = slices.DeleteFunc(slices.Clone(found), func(f file) bool {
-		name, _, _ := strings.Cut(f.name, ".")
-		return !confirmed[name]
-	})
-	for _, name := range s.byWrites(ctx, found) {
+	var newest []file // of the confirmed snapshots with the highest revision
+	revision := ""
+	for name, own := range bySnapshot(found) {
+		if withSuffix(own, name, confirmedSuffix) == nil || !isComplete(name, own) || revisionOf(name) < revision {
+			continue
+		}
+		if revisionOf(name) > revision {
+			newest, revision = newest[:0], revisionOf(name)
+		}
+		newest = append(newest, own...)
+	}
+	for _, name := range s.byWrites(ctx, newest) {
 		return name
 	}
 	return ""

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -28,7 +27,7 @@ func (s *Store) Copies(ctx context.Context, cluster model.ClusterID) (copies []S
 }
 
 func (s *Store) copiesAmong(ctx context.Context, found []file) (copies []Snapshot, unread error) {
-	found = slices.DeleteFunc(slices.Clone(found), func(f file) bool { return !strings.HasPrefix(f.name, finalDir) })
+	found = only(found, func(f file) bool { return strings.HasPrefix(f.name, finalDir) })
 	for _, name := range completeSnapshots(found, true) {
 		switch one, err := s.description(ctx, name); {
 		case err != nil && !isUnusable(err):

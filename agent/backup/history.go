@@ -145,7 +145,7 @@ func (s *Store) WithoutSuccessor(ctx context.Context, ids []model.ClusterID) ([]
 // byCluster sorts files by the cluster whose id follows the directory in their names. It ignores
 // all other files.
 func byCluster(lists ...[]file) map[model.ClusterID][]file {
-	all := map[model.ClusterID][]file{}
+	parts := map[model.ClusterID][][]file{}
 	for _, files := range lists {
 		for len(files) > 0 {
 			word, n := clusterWord(files[0]), 1
@@ -153,9 +153,15 @@ func byCluster(lists ...[]file) map[model.ClusterID][]file {
 				n++
 			}
 			if id, err := model.ParseID[model.ClusterID](word); err == nil && id != 0 && id.String() == word {
-				all[id] = slices.Concat(all[id], files[:n])
+				parts[id] = append(parts[id], files[:n:n])
 			}
 			files = files[n:]
+		}
+	}
+	all := make(map[model.ClusterID][]file, len(parts))
+	for id, own := range parts {
+		if all[id] = own[0]; len(own) > 1 {
+			all[id] = slices.Concat(own...)
 		}
 	}
 	return all

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -110,8 +111,26 @@ func (s *Store) listTogether(ctx context.Context) ([]file, error) {
 			}
 		}
 	}
-	own.files, own.err = s.files.list(ctx, regularDir)
+	own.files, own.err = s.listFrugally(ctx)
 	s.listing.CompareAndSwap(own, nil)
 	close(own.done)
 	return own.files, own.err
+}
+
+// longList is the number of files from which a list needs more than a megabyte.
+const longList = 10_000
+
+// listFrugally lists regularDir, and calls [Options.Frugal] for as long as the list can be long.
+func (s *Store) listFrugally(ctx context.Context) ([]file, error) {
+	if s.frugal == nil {
+		return s.files.list(ctx, regularDir)
+	}
+	end := s.frugal()
+	files, err := s.files.list(ctx, regularDir)
+	if len(files) < longList {
+		end()
+	} else {
+		runtime.AddCleanup(&files[0], func(end func()) { end() }, end)
+	}
+	return files, err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -43,13 +42,18 @@ func (s *Store) CheckPlain(ctx context.Context, cluster model.ClusterID) error {
 
 // hasPlainOnPurpose reports whether the files of one cluster have a plain snapshot that is not [Snapshot.Unasked].
 func (s *Store) hasPlainOnPurpose(ctx context.Context, files []file) bool {
-	return slices.ContainsFunc(plainSnapshots(files), func(name string) bool {
+	for name, own := range bySnapshot(files) {
+		if len(plainSnapshots(own)) == 0 {
+			continue
+		}
 		if strings.HasPrefix(name, regularDir) {
 			return true
 		}
-		b, err := s.description(ctx, name)
-		return err == nil && !b.Unasked
-	})
+		if b, err := s.description(ctx, name); err == nil && !b.Unasked {
+			return true
+		}
+	}
+	return false
 }
 
 // canHaveName reports whether a cluster has this one's name, as it has before a recovery or a restore. The first

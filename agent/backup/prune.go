@@ -39,6 +39,8 @@ func (s *Store) Plan(ctx context.Context, cluster model.ClusterID, r Retention, 
 	if !r.On() {
 		return nil, errors.New("no retention is set")
 	}
+	ctx, end := AsJob(ctx)
+	defer end()
 	files, err := s.allFiles(ctx)
 	if err != nil {
 		return nil, err
@@ -55,6 +57,7 @@ func (s *Store) Plan(ctx context.Context, cluster model.ClusterID, r Retention, 
 		return nil, fmt.Errorf("no backup is deleted, because %s", own.Damaged)
 	}
 	var plan Plan
+	leftBefore := lastStored(files[cluster], now).Add(-leftoverAge)
 	for _, id := range lineage(h, cluster) {
 		all, err := s.breaksAmong(ctx, id, files[id])
 		if err != nil {
@@ -64,7 +67,12 @@ func (s *Store) Plan(ctx context.Context, cluster model.ClusterID, r Retention, 
 		if id == cluster {
 			confirmed = s.newestConfirmed(ctx, all.currentFiles(files[id]))
 		}
-		subject := subjectTo(r, files[id])
+		delete(files, id) // the entries refer to the list of the job, so this copy can go
+		subject, err := s.regularOf(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		subject = subjectTo(r, subject)
 		backups, err := s.entriesAcross(ctx, subject, all)
 		if err != nil {
 			return nil, err
@@ -88,7 +96,7 @@ func (s *Store) Plan(ctx context.Context, cluster model.ClusterID, r Retention, 
 			return nil, err
 		}
 		plan = append(plan, backups...)
-		plan = append(plan, remains(subject, lastStored(files[cluster], now).Add(-leftoverAge))...)
+		plan = append(plan, remains(subject, leftBefore)...)
 	}
 	slices.SortStableFunc(plan, func(a, b *Entry) int { return cmp.Or(b.Time.Compare(a.Time), strings.Compare(b.Name, a.Name)) })
 	retain(r, plan)
@@ -164,17 +172,16 @@ func (s *Store) entriesAcross(ctx context.Context, files []file, all breaks) (en
 	return entries, nil
 }
 
-// entriesOf returns the regular backups among the files of one history.
+// entriesOf returns the backups among the regular files of one history.
 func (s *Store) entriesOf(ctx context.Context, files []file) ([]*Entry, error) {
 	var all []*Entry
 	var g errgroup.Group
 	g.SetLimit(parallelReads)
 	for name, own := range bySnapshot(files) {
-		description := withSuffix(own, name, manifestSuffix)
-		if description == nil || withSuffix(own, name, contentSuffixes...) == nil || !strings.HasPrefix(name, regularDir) || !namePattern.MatchString(name) {
+		if !isComplete(name, own) {
 			continue
 		}
-		e := &Entry{Name: name, Keep: []Keep{}, summary: summary{stored: description.changed}, files: own}
+		e := &Entry{Name: name, Keep: []Keep{}, summary: summary{stored: withSuffix(own, name, manifestSuffix).changed}, files: own}
 		all = append(all, e)
 		if !s.described.fill(e) {
 			g.Go(func() error { s.describe(ctx, e); return ctx.Err() })

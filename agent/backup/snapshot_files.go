@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/host/reserve"
@@ -77,4 +78,22 @@ func withSuffix(own []file, name string, suffixes ...string) *file {
 		}
 	}
 	return nil
+}
+
+// isComplete reports whether the files from bySnapshot are those of a snapshot with its description and its data.
+func isComplete(name string, own []file) bool {
+	return withSuffix(own, name, manifestSuffix) != nil && withSuffix(own, name, contentSuffixes...) != nil && namePattern.MatchString(name)
+}
+
+// only returns the files for which keep is true. It copies no others, because a list can be long.
+func only(found []file, keep func(file) bool) (kept []file) {
+	if !slices.ContainsFunc(found, func(f file) bool { return !keep(f) }) {
+		return found
+	}
+	for _, f := range found {
+		if keep(f) {
+			kept = append(kept, f)
+		}
+	}
+	return kept
 }

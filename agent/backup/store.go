@@ -36,6 +36,8 @@ type Options struct {
 	Keys *backupkey.Ring
 	// Expires gives new regular snapshots a name to which the default retention applies.
 	Expires bool
+	// Frugal makes the process save memory until end is called. It can be nil.
+	Frugal func() (end func())
 	// NeedsChoice turns [Store.CheckPlain] on, for the cluster with this Name.
 	NeedsChoice bool
 	Name        string
@@ -86,6 +88,7 @@ type Store struct {
 	inferred  memo[model.ClusterID, inference]
 	reviews   reviews
 	expires   bool                    // see Options.Expires
+	frugal    func() func()           // see Options.Frugal
 	listing   atomic.Pointer[listing] // see listTogether
 	nextSize  atomic.Int64            // what the next compressed snapshot probably needs, or 0
 	sizes     segmentSizes
@@ -133,7 +136,7 @@ func Open(ctx context.Context, rawURL string, o Options) (*Store, error) {
 		return nil, fmt.Errorf("open backup store: %w", err)
 	}
 	s := &Store{url: strings.TrimRight(rawURL, "/"), keys: o.Keys, compress: o.Compress, reserve: o.Reserve, cache: historyCache{clusters: map[model.ClusterID]cachedCluster{}}}
-	s.needsChoice, s.name, s.expires = o.NeedsChoice, o.Name, o.Expires
+	s.needsChoice, s.name, s.expires, s.frugal = o.NeedsChoice, o.Name, o.Expires, o.Frugal
 	switch {
 	case u.Scheme == "s3" && u.Host != "":
 		s.files, err = openBucket(ctx, u.Host, strings.Trim(u.Path, "/"), o)
@@ -308,10 +311,10 @@ func completeSnapshots(found []file, byTime bool) []string {
 	}
 	all := make([]complete, 0, len(found)/2)
 	for name, own := range bySnapshot(found) {
-		description, data := withSuffix(own, name, manifestSuffix), withSuffix(own, name, contentSuffixes...)
-		if description == nil || data == nil || !namePattern.MatchString(name) {
+		if !isComplete(name, own) {
 			continue
 		}
+		description, data := withSuffix(own, name, manifestSuffix), withSuffix(own, name, contentSuffixes...)
 		if description.changed.Before(data.changed) {
 			data = description
 		}

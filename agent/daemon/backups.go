@@ -118,7 +118,7 @@ func (n *node) storeOptions(p parts) backup.Options {
 	if n.files != nil {
 		options.Keys.Hold = n.files.CheckBackupKeys
 	}
-	options.Reserve = p.unit.Dirs().Reserve
+	options.Reserve, options.Frugal = p.unit.Dirs().Reserve, collectOften
 	options.Mounted = func(ctx context.Context, dir string) error {
 		unit, err := units.MissingMount(ctx, p.conn.BriefState, dir) // this runs for each file
 		if unit != "" {

@@ -30,6 +30,8 @@ type Test struct {
 	Hash func(ctx context.Context, cluster model.ClusterID, revision int64) (model.AgreedHash, error)
 	// Root has /proc and /sys. Default: /.
 	Root string
+
+	endJob func() // frees the list of the snapshots before the long part of a test; can be nil
 }
 
 // Result is the result of a test.
@@ -82,6 +84,8 @@ func Begin(s backup.Snapshot) Result {
 
 // Cluster tests the data that a restore of a cluster would get.
 func (t Test) Cluster(ctx context.Context, cluster model.ClusterID) Result {
+	ctx, t.endJob = backup.AsJob(ctx)
+	defer t.endJob()
 	s, err := t.Replayer.Store.Newest(ctx, cluster)
 	if err == nil && s.Name == "" {
 		err = fmt.Errorf("the store has no snapshot of cluster %s that can be restored", cluster)
@@ -98,6 +102,9 @@ func (t Test) Newest(ctx context.Context, s backup.Snapshot) Result {
 	log, err := t.Replayer.Store.LogAfter(ctx, s)
 	if err == nil {
 		err = t.checkChoice(ctx, s.Cluster)
+	}
+	if t.endJob != nil {
+		t.endJob()
 	}
 	if err != nil {
 		return r.With(err)

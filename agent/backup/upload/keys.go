@@ -55,6 +55,8 @@ func (b *Backups) rereadNewestKeys(ctx context.Context) {
 	b.newestKeysRead = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, logStoreTimeout)
 	defer cancel()
+	ctx, end := backup.AsJob(ctx)
+	defer end()
 	before := b.newestKeys.Load()
 	if latest, err := b.Store.Latest(ctx, b.Agent.View().Record.Cluster, b.Agent.Findings()); err == nil { // the next backup reports the error
 		b.newestKeys.CompareAndSwap(before, &latest.Good.Recipients)
