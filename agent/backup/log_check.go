@@ -92,6 +92,10 @@ func (c *LogCheck) Newest(ctx context.Context, end model.LogPoint) (stock backup
 // readSegmentsFor limits how long one check reads the segments whose size it does not expect. The next one continues.
 const readSegmentsFor = 10 * time.Second
 
+// maxTooOld ends the search for a base. The store can have thousands of older snapshots, and only a wrong clock
+// can make one of them a base.
+const maxTooOld = 8
+
 // mayBeWhole reports whether a list alone shows no flaw of the segment.
 func (g Segment) mayBeWhole() bool { return g.file.size > 0 && !g.file.archived }
 
@@ -104,6 +108,7 @@ func (c *LogCheck) newestBase(ctx context.Context) (_ Snapshot, unread error) {
 	}
 	confirmed, known := confirmedAmong(found), c.described
 	c.described = map[string]describedFile{}
+	tooOld := 0
 	for _, name := range c.store.byWrites(ctx, c.r.allBreaks().filesIn(c.r.History, found)) {
 		f, err := known[name], error(nil)
 		if i, _ := slices.BinarySearchFunc(found, file{name: name + manifestSuffix}, byName); !f.file.same(found[i]) {
@@ -126,6 +131,12 @@ func (c *LogCheck) newestBase(ctx context.Context) (_ Snapshot, unread error) {
 		if c.described[name] = f; c.r.ForRules().IsBase(b) {
 			c.passOver(found, f.snapshot)
 			return f.snapshot.withFlaw(found), nil
+		}
+		if !f.snapshot.Marked() {
+			tooOld++
+		}
+		if tooOld == maxTooOld {
+			break
 		}
 	}
 	return Snapshot{}, unread

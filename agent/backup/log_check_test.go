@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/kit/long"
@@ -93,8 +94,8 @@ func TestWeekOfLog(t *testing.T) {
 				t.Errorf("%d entries in a segment, %d deleted: a takeover has found %+v with %d requests, error %v; want a whole log with 7", entries, deleted, stock, files.requests, err)
 			}
 			files.requests, files.found = 0, 0
-			if r = rangesOf(t, s, 1)[0]; r.Start.First != week*entries+1 || r.Mark.Index != 2*week*entries || files.requests != 5 || files.found > 3000 {
-				t.Errorf("%d entries in a segment, %d deleted: got the entries %d to %d with %d lists of %d names; want all entries with 5 lists of at most 3000 names",
+			if r = rangesOf(t, s, 1)[0]; r.Start.First != week*entries+1 || r.Mark.Index != 2*week*entries || files.requests != 6 || files.found > 3000 {
+				t.Errorf("%d entries in a segment, %d deleted: got the entries %d to %d with %d lists of %d names; want all entries with 6 lists of at most 3000 names",
 					entries, deleted, r.Start.First, r.Mark.Index, files.requests, files.found)
 			}
 		}
@@ -143,4 +144,17 @@ func TestCheckOfWeek(t *testing.T) {
 			t.Errorf("segment %d is missing: %d checks have found it, want at least two", missing, found)
 		}
 	}
+}
+
+// TestRangeWithoutBase must not read the description of each older snapshot.
+func TestRangeWithoutBase(t *testing.T) {
+	inMemory(t, func(s *shelf) {
+		s.hourly(100, 1)
+		files := &namesOnly{storage: s.files}
+		s.files = files
+		stock, err := s.CheckLog(LogRange{}.Next(1, time.Now())).Newest(s.t.Context(), model.LogPoint{})
+		if stock.HasBase || err != nil || files.requests > 1+maxTooOld {
+			s.t.Errorf("got %+v with %d requests, error %v; want no base with at most %d", stock, files.requests, err, 1+maxTooOld)
+		}
+	})
 }

@@ -3,9 +3,9 @@ package backup
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"path"
 	"slices"
@@ -39,13 +39,20 @@ func (s *Store) Dir() string {
 
 // Guard returns the limits for the files of a directory.
 func (s *Store) Guard(ctx context.Context) reserve.Guard {
-	switch {
-	case s.reserve == nil:
+	if s.reserve == nil {
 		return reserve.Guard{}
-	case s.compress:
-		return s.reserve(ctx).ForStore(s.nextSize.Load())
 	}
-	return s.reserve(ctx).ForStore(math.MaxInt64)
+	return s.reserve(ctx).ForStore(s.nextSize.Load())
+}
+
+// expectNext notes the size of a snapshot, or how much of one had been written when it reached the reserve. The agent
+// makes room for that on a disk without etcd, where the file of the database would be far too careful a guess.
+func (s *Store) expectNext(written int64, err error) {
+	if err == nil {
+		s.nextSize.Store(written)
+	} else if errors.As(err, new(reserve.Error)) {
+		s.nextSize.Store(max(s.nextSize.Load(), 2*written))
+	}
 }
 
 // Disk returns the file system of the store, and whether it has a reserve.
@@ -71,6 +78,9 @@ func (s *Store) CheckRoom(ctx context.Context, size int64) error {
 		return nil
 	}
 	guard := s.Guard(ctx)
+	if !s.compress {
+		s.nextSize.Store(size)
+	}
 	return d.do(ctx, func() error {
 		if disk, _, _ := guard.DiskOf(d.root); disk.OnlyStore && s.compress { // Check returns the error
 			size = 0

@@ -2,13 +2,11 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"io"
 	"iter"
 	"slices"
 	"strings"
 
-	"github.com/quorumd/quorumd/agent/host/reserve"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -43,11 +41,6 @@ func (s *Store) writeSnapshot(ctx context.Context, info Snapshot, r io.Reader, u
 		return 0, err
 	}
 	err = s.writeData(ctx, info.dataFileIf(s.compress), r, use)
-	if err == nil {
-		s.nextSize.Store(c.size)
-	} else if errors.As(err, new(reserve.Error)) { // the agent then makes room for more
-		s.nextSize.Store(max(s.nextSize.Load(), 2*c.size))
-	}
 	return c.size, err
 }
 

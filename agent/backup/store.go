@@ -90,7 +90,7 @@ type Store struct {
 	expires   bool                    // see Options.Expires
 	frugal    func() func()           // see Options.Frugal
 	listing   atomic.Pointer[listing] // see listTogether
-	nextSize  atomic.Int64            // what the next compressed snapshot probably needs, or 0
+	nextSize  atomic.Int64            // what the next snapshot probably needs, or 0
 	sizes     segmentSizes
 	watched   atomic.Pointer[describedFile] // see FlawOf
 	// rewrite keeps Withdraw from overwriting a mark. A review holds it for reading, because it changes
@@ -216,6 +216,7 @@ func (s *Store) upload(ctx context.Context, dir string, r io.Reader, info Snapsh
 	if err == nil {
 		s.ListAgain(ctx) // also frees the memory of the list
 		info.CompressedSize, err = s.writeSnapshot(ctx, info, c, use)
+		s.expectNext(cmp.Or(info.CompressedSize, c.size), err)
 	}
 	if err != nil {
 		return Snapshot{}, fmt.Errorf("upload snapshot: %w", err)
