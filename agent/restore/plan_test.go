@@ -44,7 +44,7 @@ func TestResumes(t *testing.T) {
 func TestResumeNeedsLostCluster(t *testing.T) {
 	member := httptest.NewTLSServer(http.NotFoundHandler()) // the client does not know the CA of this server
 	defer member.Close()
-	old := rebuild.Job{Dirs: datadir.Dirs{Data: t.TempDir()}, Snapshot: "/a.db", Source: "a", Token: "old"}
+	old := rebuild.Job{Dirs: datadir.Dirs{Data: t.TempDir()}, Snapshot: "/a.db", Source: "a", Token: "old", Expiry: rebuild.Expiry{Applies: true}}
 	saved, err := json.Marshal(old)
 	must(t, err)
 	work := filepath.Join(old.Dirs.Data, datadir.WorkName)

@@ -1,7 +1,6 @@
 package backups
 
 import (
-	"bufio"
 	"strings"
 	"testing"
 
@@ -10,13 +9,16 @@ import (
 
 func TestRowsNameTheirHistory(t *testing.T) {
 	var out strings.Builder
-	h := &historyPrinter{out: bufio.NewWriter(&out)}
+	h := &historyPrinter{out: newPromptWriter(&out)}
 	for _, history := range []int{1, 1, 2} {
 		var v undelete.HistoryRow
 		v.Cluster, v.History = 0xa, history
 		if err := h.print(v); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if err := h.end(); err != nil {
+		t.Fatal(err)
 	}
 	if lines := strings.Split(out.String(), "\n"); len(lines) != 7 || lines[1] != "# --cluster a --history 1" || lines[4] != "# --cluster a --history 2" {
 		t.Errorf("want one heading above each history:\n%s", &out)
