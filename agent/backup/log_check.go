@@ -80,7 +80,7 @@ func (c *LogCheck) Newest(ctx context.Context, end model.LogPoint) (stock backup
 		return stock, err
 	}
 	r := c.r
-	r.End.Last, stock.HasBase = end, true
+	r.End.Last, stock.HasBase, stock.Base = end, true, base.Name
 	c.store.sizes.keepFrom(r, base.Index+1)
 	stock.Newest, err = c.store.holes(ctx, r, base.Point(), func(g Segment) bool {
 		mustRead := !c.store.sizes.matches(g.file) && time.Now().Before(readUntil)
@@ -98,11 +98,7 @@ func (g Segment) mayBeWhole() bool { return g.file.size > 0 && !g.file.archived 
 // newestBase returns zero if there is none. A newer snapshot with a flaw counts as the base, because a restore would choose it.
 // It returns the error of a description only if it finds no other base.
 func (c *LogCheck) newestBase(ctx context.Context) (_ Snapshot, unread error) {
-	var found []file
-	err := c.store.files.sorted(ctx, regularDir+c.r.Cluster.String()+"/", c.after, many, func(f file) bool {
-		found = append(found, f)
-		return true
-	})
+	found, err := c.list(ctx)
 	if err != nil {
 		return Snapshot{}, fmt.Errorf("list snapshots: %w", err)
 	}
@@ -133,6 +129,18 @@ func (c *LogCheck) newestBase(ctx context.Context) (_ Snapshot, unread error) {
 		}
 	}
 	return Snapshot{}, unread
+}
+
+// list returns the files of the snapshots that follow c.after.
+func (c *LogCheck) list(ctx context.Context) (found []file, _ error) {
+	if c.after == "" {
+		return c.store.regularOf(ctx, c.r.Cluster)
+	}
+	err := c.store.files.sorted(ctx, below(regularDir, c.r.Cluster), c.after, many, func(f file) bool {
+		found = append(found, f)
+		return true
+	})
+	return found, err
 }
 
 // Accepts reports whether the mark of a snapshot, if it has one, lets it be a base now.

@@ -49,6 +49,13 @@ func (n *namesOnly) sorted(ctx context.Context, dir, after string, expected batc
 	return nil
 }
 
+func (n *namesOnly) list(ctx context.Context, prefix string) ([]file, error) {
+	if strings.HasPrefix(prefix, regularDir) {
+		n.requests++
+	}
+	return n.storage.list(ctx, prefix)
+}
+
 func (n *namesOnly) open(ctx context.Context, name string) (io.ReadCloser, error) {
 	n.requests++
 	return n.storage.open(ctx, name)
@@ -98,8 +105,8 @@ func TestWeekOfLog(t *testing.T) {
 func TestEmptiedLog(t *testing.T) {
 	s, files := weekOfLog(t, 1000, 0)
 	files.deleted = len(files.names)
-	if all := rangesOf(t, s, 1); len(all) > 0 || files.requests > 6 {
-		t.Errorf("got the ranges %+v with %d requests, want none with at most 6", all, files.requests)
+	if all := rangesOf(t, s, 1); len(all) > 0 || files.requests > 7 {
+		t.Errorf("got the ranges %+v with %d requests, want none with at most 7", all, files.requests)
 	}
 }
 
