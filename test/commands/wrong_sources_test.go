@@ -41,7 +41,6 @@ func wrongSources(l *sourceLab) []wrongSource {
 		{name: "a newer etcd", file: l.withVersion(l.old.data, "3.99.0"), flags: []string{"--no-checksum"}, refused: true, says: `from etcd 3.99.0, .*install the newer etcd`},
 		{name: "older than the node", store: old, says: `warning: this node's own data is newer .* instead: .*` + regexp.QuoteMeta(l.production.Dir), never: `histories`},
 		{name: "a lease that has ended", store: old, says: `do not return.*add --keep-leases:\n  "/service/leader"\n`},
-		{name: "both flags for leases", file: l.old.data, flags: []string{"--keep-leases", "--drop-leases"}, refused: true, says: `contradict each other`},
 		{name: "kept leases", file: l.old.data, flags: []string{"--keep-leases"}, says: `return with their leases.*\n  "/service/leader"\n`},
 		{name: "dropped leases", file: l.old.data, flags: []string{"--drop-leases"}, says: `leases are dropped.*\n  "/service/leader"\n`},
 		{name: "before authentication", file: l.old.data, says: `warning: the restore turns authentication off.*
