@@ -34,7 +34,7 @@ func TestLatestIsComplete(t *testing.T) {
 	n.must(os.Truncate(last, 10))
 	n.refusesGap("not all of it can be used")
 	n.must(os.Remove(last))
-	n.refusesGap("this node's data directory has them")
+	n.refusesGap("data directory has them")
 }
 
 // refusesGap checks both commands, and follows the advice of the refusal.

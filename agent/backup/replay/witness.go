@@ -97,7 +97,7 @@ func (w Witness) After(cluster model.ClusterID, end model.LogPoint) Unread {
 	case w.Now.Revision != 0:
 		return nil
 	case w.OnDiskCluster == cluster && w.OnDisk > end.Revision:
-		gap.To.Revision, gap.Open, gap.Why = w.OnDisk, true, "this node's data directory has them, but the store does not"
+		gap.To.Revision, gap.Open, gap.Why = w.OnDisk, true, "the node's data directory has them, but the store does not"
 	case cluster != w.Cluster || !w.isBehind(end.Time):
 		return nil
 	}

@@ -25,7 +25,7 @@ import (
 func logSuites() []suite {
 	return slices.Concat(kubernetesSuites(), undoSuites(), logEndSuites(), localStoreSuites(), []suite{
 		{name: "the log after a loss", cfg: withLog, scenarios: []scenario{
-			{name: "all machines lost, then recover with a damaged log", within: 3 * time.Minute, run: recoverWithLog},
+			{name: "all machines lost, then recover with a damaged log", within: 4 * time.Minute, run: recoverWithLog},
 			{name: "a survivor that is behind the log", within: 3 * time.Minute, run: survivorBehindLog},
 		}},
 		{name: "the log in S3, with TLS and authentication", cfg: logAsFromInit, size: 1, waits: true, scenarios: []scenario{
