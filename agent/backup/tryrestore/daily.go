@@ -144,8 +144,6 @@ func (d *Daily) attempt(ctx context.Context, cluster model.ClusterID) Result {
 	if err != nil {
 		return Begin(backup.Snapshot{Cluster: cluster}).With(obstacle{err})
 	}
-	ctx, end := backup.AsJob(ctx)
-	defer end()
 	return t.Cluster(ctx, cluster)
 }
 
