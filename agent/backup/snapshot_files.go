@@ -2,12 +2,11 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"io"
 	"iter"
+	"slices"
 	"strings"
 
-	"github.com/quorumd/quorumd/agent/host/reserve"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -42,11 +41,6 @@ func (s *Store) writeSnapshot(ctx context.Context, info Snapshot, r io.Reader, u
 		return 0, err
 	}
 	err = s.writeData(ctx, info.dataFileIf(s.compress), r, use)
-	if err == nil {
-		s.nextSize.Store(c.size)
-	} else if errors.As(err, new(reserve.Error)) { // the agent then makes room for more
-		s.nextSize.Store(max(s.nextSize.Load(), 2*c.size))
-	}
 	return c.size, err
 }
 
@@ -77,4 +71,22 @@ func withSuffix(own []file, name string, suffixes ...string) *file {
 		}
 	}
 	return nil
+}
+
+// isComplete reports whether the files from bySnapshot are those of a snapshot with its description and its data.
+func isComplete(name string, own []file) bool {
+	return withSuffix(own, name, manifestSuffix) != nil && withSuffix(own, name, contentSuffixes...) != nil && namePattern.MatchString(name)
+}
+
+// only returns the files for which keep is true. It copies no others, because a list can be long.
+func only(found []file, keep func(file) bool) (kept []file) {
+	if !slices.ContainsFunc(found, func(f file) bool { return !keep(f) }) {
+		return found
+	}
+	for _, f := range found {
+		if keep(f) {
+			kept = append(kept, f)
+		}
+	}
+	return kept
 }
