@@ -30,7 +30,7 @@ func (n *node) access(ctx context.Context, r control.AccessRequest) (a control.A
 	case n.cfg.Etcd.HasOwner():
 		return a, model.Refusal{Text: "another program owns this etcd (etcd.unit: none), so quorumd leaves its users and its authentication alone"}
 	case n.cfg.Worker():
-		return a, model.Refusal{Text: "this node is a worker: run the command on a member"}
+		return a, model.Refusal{Text: "the node is a worker: run the command on a member"}
 	case !isReady:
 		return a, errTooEarly
 	}
@@ -85,14 +85,14 @@ func (n *node) examineForGrant(ctx context.Context, c *grants.Cluster, s peer.St
 	case n.cfg.Certificates.CA == "":
 		c.NoAuthentication = "the agents issue no certificates, so their users are unknown" + byHand
 	case setting.Text != "true":
-		c.NoAuthentication = errors.Join(errors.New("etcd's unit on this node does not show client-cert-auth, without which a certificate names no user"+byHand), setting.Err).Error()
+		c.NoAuthentication = errors.Join(errors.New("etcd's unit does not show client-cert-auth, without which a certificate names no user"+byHand), setting.Err).Error()
 	}
 }
 
 // examineMembers finds the voters, and what in their state prevents a grant.
 func examineMembers(c *grants.Cluster, s peer.Status) {
 	const see = "; for the next step, run: quorumd status"
-	c.NoAuthentication = "this node has no voter" + see
+	c.NoAuthentication = "the node has no voter" + see
 	if s.Members == nil {
 		return
 	}
