@@ -58,7 +58,7 @@ func TestRemoveOnStatic(t *testing.T) {
 		m.await("quorumd status | grep ListDiffers")
 		t.Log(m.run("quorumd status | head -n 2"))
 	}
-	running.run("quorumd uninstall --yes --delete-ca | grep 'turned etcd off'")
+	running.run("cp /opt/bin/quorumd /root/; umount --lazy /opt/bin/quorumd; /root/quorumd uninstall --yes --delete-ca | grep 'turned etcd off'")
 	o.awaitOK(a.Host, b.Host)
 	a.run("test $(etcdctl member list | wc -l) = 2; etcdctl get precious | grep yes")
 }

@@ -76,14 +76,21 @@ func NewPlan(ctx context.Context, n Node, deleteCA bool) (*Plan, error) {
 		return nil, err
 	}
 	guards := guardsOf(etcd)
-	if len(guards) > 0 || n.Config.Certificates.CA != "" {
-		if err := n.Serves(ctx); err != nil {
-			if removed, _ := n.IsRemoved(ctx); removed && etcd.Name != "" { // after an error, the node can still be a member
-				p.planRemoved(ctx, etcd, deleteCA)
-				return p, nil
-			}
+	needsAgent := len(guards) > 0 || n.Config.Certificates.CA != ""
+	var down error
+	if needsAgent || etcd.Name != "" {
+		down = n.Serves(ctx)
+	}
+	if down != nil && etcd.Name != "" {
+		if removed, _ := n.IsRemoved(ctx); removed { // after an error, the node can still be a member
+			p.planRemoved(ctx, etcd, deleteCA)
+			return p, nil
+		}
+	}
+	if needsAgent {
+		if down != nil {
 			return nil, refuse("etcd does not serve on this node (%v), and only the agent can start it safely; repair it first, as this command says: quorumd status\n"+
-				"If the machine was removed, another member must confirm that, so check that it reaches one.", err)
+				"If the machine was removed, another member must confirm that, so check that it reaches one.", down)
 		}
 		// Only an earlier run deletes both the units and the CA, and it has then issued the certificates.
 		if isRepeated := p.stop == nil && n.Config.Platform.Static() && n.CAFiles() == nil; n.Config.Certificates.CA != "" && !isRepeated {
