@@ -158,7 +158,7 @@ write_files:
       SystemCallArchitectures=native
       SystemCallFilter=@system-service
       SystemCallFilter=~@privileged @resources
-      SystemCallFilter=@chown prlimit64 setrlimit
+      SystemCallFilter=@chown prlimit64 setrlimit setpriority
       SystemCallErrorNumber=EPERM
 
       [Install]

@@ -254,6 +254,11 @@ Resources:
                 Condition:
                   StringLike:
                     s3:prefix: etcd/*
+              - Sid: DeleteOldBackups
+                Effect: Allow
+                Action: s3:DeleteObject
+                Resource:
+                  Fn::Sub: arn:${AWS::Partition}:s3:::payments-backups/etcd/snapshots/*
               - Sid: EncryptBackups
                 Effect: Allow
                 Action:
@@ -739,7 +744,7 @@ Resources:
                   SystemCallArchitectures=native
                   SystemCallFilter=@system-service
                   SystemCallFilter=~@privileged @resources
-                  SystemCallFilter=@chown prlimit64 setrlimit
+                  SystemCallFilter=@chown prlimit64 setrlimit setpriority
                   SystemCallErrorNumber=EPERM
 
                   [Install]
@@ -933,7 +938,7 @@ Resources:
     UpdateReplacePolicy: Retain
     Properties:
       BucketName: payments-backups
-      # The nodes cannot delete a backup, but they can overwrite one.
+      # The nodes can delete and overwrite a backup, but not its old versions.
       VersioningConfiguration:
         Status: Enabled
       PublicAccessBlockConfiguration:

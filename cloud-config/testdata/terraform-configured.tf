@@ -284,6 +284,12 @@ resource "aws_iam_role_policy" "etcd" {
         }
       },
       {
+        "Sid" : "DeleteOldBackups",
+        "Effect" : "Allow",
+        "Action" : "s3:DeleteObject",
+        "Resource" : "arn:${data.aws_partition.current.partition}:s3:::payments-backups/etcd/snapshots/*"
+      },
+      {
         "Sid" : "EncryptBackups",
         "Effect" : "Allow",
         "Action" : [
@@ -758,7 +764,7 @@ write_files:
       SystemCallArchitectures=native
       SystemCallFilter=@system-service
       SystemCallFilter=~@privileged @resources
-      SystemCallFilter=@chown prlimit64 setrlimit
+      SystemCallFilter=@chown prlimit64 setrlimit setpriority
       SystemCallErrorNumber=EPERM
 
       [Install]

@@ -27,8 +27,8 @@ func (a *Agent) registerRestoreTest(r prometheus.Registerer) {
 		}))
 	}
 	gauge(prometheus.GaugeOpts{Name: "quorumd_restore_test_passed_timestamp_seconds",
-		Help: "Unix time of the last test of a restore from this node's store that has passed; 0 if this agent knows none."},
+		Help: "Unix time of the last test of a restore from the agent's store that has passed; 0 if this agent knows none."},
 		func(t *model.RestoreTest) float64 { return float64(max(0, t.LastPassed.Unix())) })
-	gauge(prometheus.GaugeOpts{Name: "quorumd_restore_test_duration_seconds", Help: "Duration of the last test of a restore from this node's store."},
+	gauge(prometheus.GaugeOpts{Name: "quorumd_restore_test_duration_seconds", Help: "Duration of the last test of a restore from the agent's store."},
 		func(t *model.RestoreTest) float64 { return t.Seconds })
 }

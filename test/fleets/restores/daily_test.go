@@ -61,7 +61,6 @@ func TestDailyRestore(t *testing.T) {
 			})
 			l.nextDay(model.TestPassed, n)
 			l.repeat(l.nodes[1], "quorumd status")
-			t.Log(l.repeat(n, "quorumd status; quorumd events; quorumd backup verify; quorumd backup verify --output json; true"))
 		})
 	}
 }
