@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"io/fs"
@@ -228,7 +229,7 @@ func (l *damageLab) judge(d damage) {
 		l.wantRestore("without a warning", promised)
 		return
 	}
-	if d.needsOperator {
+	if d.needsOperator || l.hasLaterFormat() {
 		return
 	}
 	// The agent has replaced the files when a check after its new snapshot finds nothing.
@@ -247,6 +248,13 @@ func (l *damageLab) judge(d damage) {
 		l.Fatalf("after the warning, the next test has the result %+v", t)
 	}
 	l.wantRestore("after the warning", promised)
+}
+
+// hasLaterFormat reports whether the damage has raised the version in the record of the cluster. No agent replaces such a file.
+func (l *damageLab) hasLaterFormat() bool {
+	var record struct{ Version int }
+	data, _ := os.ReadFile(filepath.Join(l.dir, "clusters", l.id.String()+".json"))
+	return json.Unmarshal(data, &record) == nil && record.Version > 1
 }
 
 type damage struct {
