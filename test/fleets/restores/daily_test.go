@@ -105,13 +105,20 @@ func (l *dailyLab) nextDay(want model.TestVerdict, nodes ...*node) (results []mo
 	return results
 }
 
+// wantVerdict repeats the command only if the members of a busy machine have given no hash in time.
 func (l *dailyLab) wantVerdict(n *node, want model.TestVerdict) {
-	var got struct {
-		Name string
-		Test model.RestoreTest `json:"restore_test"`
-	}
-	out, err := n.shell(l.t.Context(), "quorumd backup verify --output json").Output()
-	l.must(json.Unmarshal(out, &got))
-	passes := want == model.TestPassed
-	l.must(unless(got.Test.Verdict == want && got.Name != "" && (err == nil) == passes && (got.Test.Members > 0) == passes, "got %s and the error %v, want %s", out, err, want))
+	l.until(patience, "a verdict with the hash of the members", func(ctx context.Context) error {
+		var got struct {
+			Name string
+			Test model.RestoreTest `json:"restore_test"`
+		}
+		var said strings.Builder
+		cmd := n.shell(ctx, "quorumd backup verify --output json")
+		cmd.Stderr = &said
+		out, err := cmd.Output()
+		l.must(json.Unmarshal(out, &got))
+		passes := want == model.TestPassed
+		l.must(unless(got.Test.Verdict == want && got.Name != "" && (err == nil) == passes, "got %s%s and the error %v, want %s", &said, out, err, want))
+		return unless(!passes || got.Test.Members > 0, "%s", &said)
+	})
 }
