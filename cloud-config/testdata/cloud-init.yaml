@@ -315,8 +315,7 @@ write_files:
       StandardError=journal+console
       Nice=19
       NoNewPrivileges=yes
-      ProtectSystem=strict
-      ReadWritePaths=/var/lib
+      ProtectSystem=full
       ProtectHome=yes
       PrivateTmp=yes
 

@@ -807,8 +807,7 @@ Resources:
                   StandardError=journal+console
                   Nice=19
                   NoNewPrivileges=yes
-                  ProtectSystem=strict
-                  ReadWritePaths=/var/lib
+                  ProtectSystem=full
                   ProtectHome=yes
                   PrivateTmp=yes
 

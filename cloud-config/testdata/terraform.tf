@@ -671,7 +671,7 @@ resource "aws_launch_template" "etcd" {
       {
         "name": "quorumd-doctor.service",
         "enabled": true,
-        "contents": "# The comments of this file are in quorumd's repository, in units/quorumd-doctor.service.\n\n[Unit]\nDescription=quorumd, show why this node does not join etcd\nDocumentation=https://github.com/quorumd/quorumd\nWants=network-online.target\nAfter=quorumd.service network-online.target\n\n[Service]\nType=exec\nExecStart=-/opt/bin/quorumd doctor --config /etc/quorumd/quorumd.yaml --wait 5m\nStandardOutput=journal+console\nStandardError=journal+console\nNice=19\nNoNewPrivileges=yes\nProtectSystem=strict\nReadWritePaths=/var/lib\nProtectHome=yes\nPrivateTmp=yes\n\n[Install]\nWantedBy=multi-user.target\n"
+        "contents": "# The comments of this file are in quorumd's repository, in units/quorumd-doctor.service.\n\n[Unit]\nDescription=quorumd, show why this node does not join etcd\nDocumentation=https://github.com/quorumd/quorumd\nWants=network-online.target\nAfter=quorumd.service network-online.target\n\n[Service]\nType=exec\nExecStart=-/opt/bin/quorumd doctor --config /etc/quorumd/quorumd.yaml --wait 5m\nStandardOutput=journal+console\nStandardError=journal+console\nNice=19\nNoNewPrivileges=yes\nProtectSystem=full\nProtectHome=yes\nPrivateTmp=yes\n\n[Install]\nWantedBy=multi-user.target\n"
       }
     ]
   }
