@@ -94,7 +94,13 @@ func (d directory) list(ctx context.Context, prefix string) ([]file, error) {
 			return nil
 		})
 	}
-	if err := d.do(ctx, func() error { return add(prefix[:strings.LastIndex(prefix, "/")+1], prefix) }); err != nil {
+	err := d.do(ctx, func() error {
+		if err := add(prefix[:strings.LastIndex(prefix, "/")+1], prefix); !errors.Is(err, syscall.ENOTDIR) {
+			return err
+		}
+		return nil // as in a bucket, a file with the directory's name has nothing below it
+	})
+	if err != nil {
 		return nil, err // do not read out, because the call possibly still runs
 	}
 	slices.SortFunc(out, byName)
