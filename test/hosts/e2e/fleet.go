@@ -186,6 +186,13 @@ func (f *Fleet) addGroup(userData []byte) {
 	}))
 }
 
+func (f *Fleet) must(err error) {
+	f.t.Helper()
+	if err != nil {
+		result.Fatal(f.t, err)
+	}
+}
+
 func (f *Fleet) startWriter() {
 	f.Writer = fleetcheck.StartWriter(fleetcheck.WriterConfig{Endpoints: f.Endpoints, Client: f.Client})
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
-	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
@@ -27,13 +26,6 @@ func (f *Fleet) step(name string, within time.Duration, run func(context.Context
 	f.t.Logf("---- %s: %.1fs", name, time.Since(began).Seconds())
 	if f.t.Failed() {
 		f.t.FailNow()
-	}
-}
-
-func (f *Fleet) must(err error) {
-	f.t.Helper()
-	if err != nil {
-		result.Fatal(f.t, err)
 	}
 }
 
