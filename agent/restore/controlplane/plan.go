@@ -48,6 +48,9 @@ type Plan struct {
 	LeftOut []Member `json:"left_out,omitempty"`
 	// Replaces is the old cluster, or 0 if that is unknown.
 	Replaces model.ClusterID `json:"replaces,omitzero"`
+	// Incomplete reports whether the data can lack writes of the chosen moment. Only stored plans have it, because
+	// Prepare's caller refuses such data.
+	Incomplete bool `json:"incomplete,omitempty"`
 	// DropLeases removes all leases and their keys.
 	DropLeases bool `json:"drop_leases,omitempty"`
 

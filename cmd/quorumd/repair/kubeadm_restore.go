@@ -15,6 +15,15 @@ import (
 	"github.com/quorumd/quorumd/cmd/quorumd/cli"
 )
 
+// loadPlan warns if a stored plan says that its data can lack writes.
+func loadPlan(a *cli.App, node controlplane.Node, dir string) (controlplane.Plan, error) {
+	p, err := node.LoadPlan(dir, time.Now())
+	if err == nil && p.Incomplete {
+		a.UI.Say("warning: this data can lack writes, as 'quorumd kubeadm prepare' has said on %s", p.PreparedAt())
+	}
+	return p, err
+}
+
 func kubeadmRestoreCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore",
@@ -44,7 +53,7 @@ controllers read everything again.`,
 				Check: func(context.Context) ([]string, error) { return nil, node.CheckCancel() },
 				Act:   func(context.Context) error { return cancelKubeadmRestore(a, node) }})
 		}
-		p, err := node.LoadPlan(flags.Dir, time.Now())
+		p, err := loadPlan(a, node, flags.Dir)
 		if err != nil {
 			return err
 		}
@@ -95,7 +104,7 @@ func cancelKubeadmRestore(a *cli.App, node controlplane.Node) error {
 
 // awaitRestored returns what it has seen when all members serve the restored data.
 func awaitRestored(ctx context.Context, a *cli.App, node controlplane.Node, dir string) (string, error) {
-	p, err := node.LoadPlan(dir, time.Now())
+	p, err := loadPlan(a, node, dir)
 	if err != nil {
 		return "", err
 	}
