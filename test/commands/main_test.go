@@ -215,8 +215,9 @@ func (f *scriptedAgent) backup(_ context.Context, progress func(sent, total int6
 }
 
 func snapshots(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 1 {
-		ts.Fatalf("usage: snapshots DIR")
+	isHollow := len(args) == 2 && args[1] == "hollow" // the checksums are right, but there is no database
+	if neg || len(args) != 1 && !isHollow {
+		ts.Fatalf("usage: snapshots DIR [hollow]")
 	}
 	dir := ts.MkAbs(args[0])
 	ts.Check(os.Mkdir(dir, 0o700))
@@ -224,6 +225,9 @@ func snapshots(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	for i := range 3 {
 		data := emptyDatabase(ts)
+		if isHollow {
+			data = bytes.Repeat([]byte{byte(i)}, 1000)
+		}
 		sum := sha256.Sum256(data)
 		s, err := store.Upload(context.Background(), bytes.NewReader(append(data, sum[:]...)), backup.Snapshot{Cluster: 0xabc, Member: 1, Revision: int64(i + 5),
 			Time: time.Date(2026, 1, 2, 3, i, 0, 0, time.UTC), Etcd: "3.6.16", Voters: []model.Voter{{Member: 1, Instance: "i-a"}}, Final: i == 2})

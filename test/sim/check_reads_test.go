@@ -65,6 +65,7 @@ var allowedReads = map[string]string{
 
 	// These permit no step. They only say how long the agents may take for one.
 	"group.scheduleExpiry": "Instance Member Recovery record",
+	"machine.awaitsChoice": "Findings State record",
 	"cluster.canRepair":    "Reason",
 	"machine.checkRefused": "Reason",
 	"machine.recorded":     "LastReboot record",
