@@ -43,10 +43,14 @@ func (n *node) access(ctx context.Context, r control.AccessRequest) (a control.A
 		a.Outcome, err = c.Grant(ctx, *r.Grant, r.Check)
 	case r.Revoke != "":
 		a.Outcome, err = c.Revoke(ctx, r.Revoke, r.Check)
+		if err == nil && r.EndWatches && !r.Check {
+			w, failure := client.EndWatches(ctx, r.Revoke)
+			if a.Restarts, a.Again = (control.Restarts{Instances: w.Instances, Joined: w.Joined}), w.Again; failure != nil {
+				a.NoRestarts = failure.Error()
+			}
+		}
 	case r.Admit != nil:
 		a.Outcome, err = c.Admit(ctx, *r.Admit, n.view(model.Self{})().Members.Value.Certificates)
-	case r.EndWatches:
-		a.Restarts.Instances, a.Restarts.Joined, err = client.RequestAllRestarts(ctx)
 	default:
 		a.List, err = c.List(ctx)
 	}

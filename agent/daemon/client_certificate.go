@@ -45,6 +45,11 @@ func (n *node) noteCertificate(ctx context.Context, c control.Certificate) (know
 	case client == nil:
 		return false, errTooEarly
 	case c.Forget:
+		if !n.cfg.Etcd.HasOwner() {
+			if err := n.grantsOf(client).CheckForget(ctx, c.Name); err != nil {
+				return false, err
+			}
+		}
 		return client.ForgetCertificate(ctx, c.Name)
 	}
 	return true, client.NoteCertificate(ctx, model.ClientCertificate{Name: c.Name, Warn: c.Warn, Expires: c.Expires, CA: c.CA, Gateway: c.Gateway})

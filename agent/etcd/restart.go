@@ -67,29 +67,38 @@ func (c *Client) RequestRestarts(ctx context.Context, all bool) (ids []model.Ins
 	return c.requestRestarts(ctx, all, !all, "")
 }
 
-// RequestAllRestarts is like [Client.RequestRestarts] for each voter, also without a change.
-func (c *Client) RequestAllRestarts(ctx context.Context) (ids []model.InstanceID, joined bool, err error) {
-	return c.requestRestarts(ctx, true, true, "")
-}
-
 // requestRestarts acts for an agent if round is set, and otherwise for an operator.
 func (c *Client) requestRestarts(ctx context.Context, all, always bool, round string) (ids []model.InstanceID, joined bool, err error) {
+	if ids, err = c.votersToRestart(ctx, all); err != nil {
+		return nil, false, err
+	}
+	if joined, err = c.requestRestartsOf(ctx, ids, always, round); err != nil {
+		return nil, false, err
+	}
+	return ids, joined, nil
+}
+
+func (c *Client) votersToRestart(ctx context.Context, all bool) (ids []model.InstanceID, err error) {
 	members, err := c.Members(ctx)
 	if err != nil {
-		return nil, false, fmt.Errorf("%w: %w", ErrNoRequest, err)
+		return nil, fmt.Errorf("%w: %w", ErrNoRequest, err)
 	}
 	for _, v := range model.VotersOf(members) {
 		if all && v.Instance == "" {
-			return nil, false, fmt.Errorf("the instance of member %s is unknown, so no agent would restart it; instead, run on one node after the other: quorumd restart", v.Member)
+			return nil, fmt.Errorf("the instance of member %s is unknown, so no agent would restart it; instead, run on one node after the other: quorumd restart", v.Member)
 		}
 		if all || v.Instance == c.cfg.Self.Instance {
 			ids = append(ids, v.Instance)
 		}
 	}
 	if len(ids) == 0 {
-		return nil, false, errors.New("this node has no voter to restart; to see why, run: quorumd status")
+		return nil, errors.New("this node has no voter to restart; to see why, run: quorumd status")
 	}
 	slices.Sort(ids)
+	return ids, nil
+}
+
+func (c *Client) requestRestartsOf(ctx context.Context, ids []model.InstanceID, always bool, round string) (joined bool, err error) {
 	for range 3 { // another operator or an agent can be faster
 		err = c.write(ctx, "", func(ctx context.Context, e *endpoint) (err error) {
 			joined, err = c.openRestarts(ctx, e, ids, always, round)
@@ -100,12 +109,12 @@ func (c *Client) requestRestarts(ctx context.Context, all, always bool, round st
 		}
 	}
 	if errors.Is(err, errRequestsChanged) {
-		return nil, false, fmt.Errorf("request the restart: %w", err)
+		return false, fmt.Errorf("request the restart: %w", err)
 	}
 	if err != nil {
-		return nil, false, fmt.Errorf("%w: %w", ErrNoRequest, err)
+		return false, fmt.Errorf("%w: %w", ErrNoRequest, err)
 	}
-	return ids, joined, nil
+	return joined, nil
 }
 
 // openRestarts opens the requests of some instances in one transaction. All requests have the same lease, so

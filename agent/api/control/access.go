@@ -16,12 +16,12 @@ import (
 // accessTimeout limits a change of access, which has many calls to etcd.
 const accessTimeout = time.Minute
 
-// AccessRequest is the body of POST /v1/access. With none of its first four fields, it asks for the list.
+// AccessRequest is the body of POST /v1/access. With none of its first three fields, it asks for the list.
 type AccessRequest struct {
 	Grant  *grants.Grant     `json:"grant,omitempty"`
 	Revoke string            `json:"revoke,omitempty"`
 	Admit  *grants.Admission `json:"admit,omitempty"`
-	// EndWatches requests a restart of each member, also without a pending change.
+	// EndWatches makes Revoke also request a restart of each member, so that an interruption cannot separate the two.
 	EndWatches bool `json:"end_watches,omitempty"`
 	// Check only returns the outcome that Grant or Revoke would have.
 	Check bool `json:"check,omitempty"`
@@ -32,6 +32,9 @@ type AccessAnswer struct {
 	grants.Outcome
 	List     grants.List `json:"list,omitzero"`
 	Restarts Restarts    `json:"restarts,omitzero"`
+	// Again asks for the same request when Restarts have ended. NoRestarts is why they were not requested.
+	Again      bool   `json:"again,omitempty"`
+	NoRestarts string `json:"no_restarts,omitempty"`
 	// Answer is the error.
 	Answer string `json:"answer,omitempty"`
 }

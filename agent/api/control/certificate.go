@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -44,7 +45,10 @@ func serveCertificate(w http.ResponseWriter, r *http.Request, note NoteCertifica
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), readTimeout)
 	defer cancel()
+	var refusal model.Refusal
 	switch known, err := note(ctx, c); {
+	case errors.As(err, &refusal):
+		reply(w, http.StatusConflict, Answer{Answer: refusal.Text})
 	case err != nil:
 		reply(w, http.StatusServiceUnavailable, Answer{Answer: err.Error()})
 	case !known:

@@ -32,16 +32,22 @@ func (c Cluster) Admit(ctx context.Context, a Admission, last []model.ClientCert
 	defer cancel()
 	s, err := c.read(reading)
 	p := &plan{state: s}
+	isPermanent := c.isPermanent(a.Name) && !a.Gateway
+	if isPermanent {
+		p.note("%s", onlyNewCA(a.Name))
+	}
 	switch {
+	case err != nil && isPermanent && !a.FullAccess && !slices.ContainsFunc(last, func(c model.ClientCertificate) bool { return c.Name == a.Name }):
+		return Outcome{}, c.needsDecision(a)
 	case errors.Is(err, rpctypes.ErrPermissionDenied) && !a.FullAccess: // authentication is on, and the agent may not read the users
-		return Outcome{}, nil
+		return p.Outcome, nil
 	case err != nil && a.FullAccess:
 		p.note("If etcd's authentication is on, run the command again later, because the agent cannot create the user now.")
 		return p.Outcome, nil
 	case err != nil && otherNames(a.Name, last) != nil:
 		return Outcome{}, refuse("%s is a further name, and the agent cannot tell whether it would get full access: try again when etcd serves, or add --full-access\n%s", a.Name, err)
 	case err != nil:
-		return Outcome{}, nil
+		return p.Outcome, nil
 	case s.enabled:
 		return p.admitUser(ctx, a)
 	}
@@ -107,7 +113,16 @@ func (p *plan) admitUser(ctx context.Context, a Admission) (Outcome, error) {
 		return Outcome{}, refuse("%s uses etcd's HTTP gateway, which would refuse this certificate: add --gateway, or if that has changed, first run: %s", a.Name, shell.Command("quorumd certificate --forget", a.Name))
 	case !a.FullAccess && !p.hasUser(a.Name):
 		p.note("etcd has no user %s, so this certificate reaches no key without a login or a grant, such as: %s", a.Name, a.grantCommand())
+	case p.isRoot(a.Name) && !a.Gateway:
+		if !a.FullAccess && !p.hasCertificate(a.Name) {
+			return Outcome{}, p.needsDecision(a)
+		}
+		p.Event = a.Name + " gets a certificate with full access"
+		return p.Outcome, nil
 	case !a.FullAccess, p.isRoot(a.Name):
+	case len(p.users[a.Name]) > 0, p.hasRole(a.Name):
+		return Outcome{}, refuse("%s has a grant, and --full-access would widen it, also for its earlier certificates\n"+
+			"To renew the certificate with the same rights, omit --full-access. For full access, choose another name.", a.Name)
 	case a.Gateway:
 		return Outcome{}, refuse("with authentication, a client of etcd's HTTP gateway needs a password: %s", a.grantCommand())
 	default:
@@ -115,7 +130,17 @@ func (p *plan) admitUser(ctx context.Context, a Admission) (Outcome, error) {
 			return Outcome{}, refuse("%s", err)
 		}
 		p.makeRoot(a.Name)
+		p.note("Each certificate for the name %s now has full access, also an earlier one.", a.Name)
 		p.Event = a.Name + " is granted full access"
 	}
 	return p.apply(ctx, false)
+}
+
+// needsDecision refuses the first certificate for a user with the role root.
+func (c Cluster) needsDecision(a Admission) error {
+	text := a.Name + " would get full access: add --full-access, or give an application its own keys with 'quorumd access grant'"
+	if c.isPermanent(a.Name) {
+		text += "\n" + onlyNewCA(a.Name)
+	}
+	return refuse("%s", text)
 }

@@ -157,6 +157,9 @@ func (c Cluster) Grant(ctx context.Context, g Grant, check bool) (Outcome, error
 	}
 	p.askAbout(g)
 	p.Event = g.Name + " is granted " + Describe(g.rights())
+	if newPassword != "" && p.enabled && p.hasUser(g.Name) {
+		p.Event += "; its password has changed"
+	}
 	p.setRights(g.Name, newPassword, g.rights())
 	if _, wasRevoked := p.revoked[g.Name]; wasRevoked {
 		p.steps = append(p.steps, step{"end the revocation", func(ctx context.Context) error { return c.Etcd.ForgetRevocation(ctx, g.Name) }})

@@ -20,6 +20,7 @@ func TestCheck(t *testing.T) {
 		"the prefix is empty":     {prefixes("a", ""), prefixes("a", "/a/", "")},
 		"which belong to quorumd": {prefixes("a", "/"), prefixes("a", "/q"), prefixes("a", "/quorumd"), prefixes("a", "/quorumd/main/lock/"), {Name: "a", Preset: "kubernetes", Prefixes: []string{"/"}}},
 		"must be printable":       {prefixes("a", "\x00"), prefixes("a", "\xff"), prefixes("a", "/a/\r"), prefixes("a", "/a/ ")},
+		"repeat the flag":         {prefixes("a", "/c/,/d/")},
 		"omit the *":              {prefixes("a", "/a/*")},
 		"with --prefix":           {prefixes("a")},
 		"etcd's administrator":    {prefixes("root", "/a/")},
@@ -114,8 +115,11 @@ func TestFirstGrantLocksNobodyOut(t *testing.T) {
 	l.wantText(l.grant(patroni), "Pause a Patroni first")
 	l.wantText(l.grant(patroni), "")
 	patroni.Password = "second"
-	l.wantText(l.grant(patroni), "gets a new password")
-	_, err := c.Authenticate(l.ctx, "patroni", "second")
+	changed, err := l.Grant(l.ctx, patroni, false)
+	l.must(err)
+	l.wantText(strings.Join(changed.Questions, "\n"), "gets a new password")
+	l.wantText(changed.Event, "its password has changed")
+	_, err = c.Authenticate(l.ctx, "patroni", "second")
 	l.must(err)
 	_, err = c.Authenticate(l.ctx, "agent", "of-the-agents")
 	l.must(err)
@@ -261,4 +265,36 @@ func TestAdmit(t *testing.T) {
 	last := []model.ClientCertificate{{Name: "billing", Expires: time.Now().Add(time.Hour)}}
 	admit(Admission{Name: "billing"}, last...)
 	l.refused("cannot tell")(l.Admit(l.ctx, Admission{Name: "reports"}, last))
+}
+
+func TestFullAccessWidensNoGrant(t *testing.T) {
+	l := newLab(t)
+	l.grant(prefixes("shop", "/shop/"))
+	old := l.issue("shop", false)
+	l.refused("To renew the certificate with the same rights, omit --full-access")(l.Admit(l.ctx, Admission{Name: "shop", FullAccess: true}, nil))
+	l.must(errOf(l.Admit(l.ctx, Admission{Name: "shop"}, nil)))
+	l.can(old, "/shop/cart", "rw")
+	l.can(old, "/billing/card", "")
+}
+
+func TestPermanentNames(t *testing.T) {
+	l := newLab(t)
+	l.grant(prefixes("shop", "/shop/"))
+	const end = "only a new CA ends"
+	for _, name := range []string{root, "quorumd"} {
+		l.refused(end)(l.Admit(l.ctx, Admission{Name: name}, nil))
+		o, err := l.Admit(l.ctx, Admission{Name: name, FullAccess: true}, nil)
+		l.must(err)
+		l.wantText(o.Event, name+" gets a certificate with full access")
+		l.wantText(strings.Join(o.Notes, "\n"), end)
+		l.issue(name, false)
+		l.must(errOf(l.Admit(l.ctx, Admission{Name: name}, nil))) // a renewal
+		l.refused(end)(l.Revoke(l.ctx, name, false))
+		l.refused(end)(Outcome{}, l.CheckForget(l.ctx, name))
+	}
+	l.wantList(true, "quorumd full; root full; shop read-write /shop/*")
+	l.must(l.agent.NoteCertificate(l.ctx, model.ClientCertificate{Name: root, Expires: time.Now().Add(-time.Hour)}))
+	l.must(l.CheckForget(l.ctx, root))
+	l.member.Kill()
+	l.refused(end)(l.Admit(l.ctx, Admission{Name: root}, nil))
 }

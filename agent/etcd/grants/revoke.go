@@ -2,6 +2,7 @@ package grants
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -11,9 +12,20 @@ import (
 	"github.com/quorumd/quorumd/agent/model/nearest"
 )
 
+// CheckRevoke finds the mistakes that need no cluster.
+func CheckRevoke(name string) error {
+	if name == root {
+		return errors.New("root is etcd's administrator\n" + onlyNewCA(name))
+	}
+	return CheckName(name)
+}
+
 // Revoke deletes an application's user and role. Its keys stay, and so do its open watches, because etcd checks a
 // watch only when it begins. With check, Revoke changes nothing. An error can be a [model.Refusal].
 func (c Cluster) Revoke(ctx context.Context, name string, check bool) (Outcome, error) {
+	if c.isPermanent(name) {
+		return Outcome{}, refuse("%s is etcd's administrator, or the user of the agents\n%s", name, onlyNewCA(name))
+	}
 	if err := CheckName(name); err != nil {
 		return Outcome{}, refuse("%s", err)
 	}
@@ -34,7 +46,7 @@ func (c Cluster) Revoke(ctx context.Context, name string, check bool) (Outcome, 
 		p.ask("%s loses its access to all keys. They stay in etcd, unless they have a lease.", name)
 		p.deleteUser(name)
 	}
-	if _, isSaved := p.revoked[name]; !isSaved || p.hasCertificate(name) {
+	if _, isSaved := p.revoked[name]; !isSaved || p.hasUser(name) || p.hasCertificate(name) {
 		r := etcd.Revocation{Time: time.Now().UTC().Truncate(time.Second), Expires: p.certificates[name].Expires}
 		p.steps = append(p.steps, step{"etcd refuses " + name + ", but has not saved that it is revoked", func(ctx context.Context) error { return c.Etcd.SaveRevocation(ctx, name, r) }})
 	}

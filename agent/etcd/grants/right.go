@@ -100,6 +100,8 @@ func checkPrefix(prefix string) error {
 		return errors.New("the prefix is empty, and so would have all keys, also those of quorumd: name one such as /billing/")
 	case !isPrintable(prefix), strings.TrimSpace(prefix) != prefix:
 		return fmt.Errorf("invalid prefix %.200q: must be printable text, without a space at either end", prefix)
+	case strings.Contains(prefix, ","):
+		return fmt.Errorf("invalid prefix %.200q: must have no comma; for several prefixes, repeat the flag, as in --prefix /a/ --prefix /b/", prefix)
 	case strings.HasSuffix(prefix, "*"):
 		return fmt.Errorf("invalid prefix %.200q: omit the *, because a prefix has each key that begins with it", prefix)
 	case prefixRight(prefix, false).overlaps(ownKeys):

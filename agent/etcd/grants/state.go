@@ -145,7 +145,7 @@ func (s state) names() []string {
 	all := slices.Concat(slices.Collect(maps.Keys(s.users)), slices.Collect(maps.Keys(s.certificates)), slices.Collect(maps.Keys(s.revoked)))
 	slices.Sort(all)
 	return slices.DeleteFunc(slices.Compact(all), func(name string) bool {
-		return slices.Contains(s.Agents, name) || name == root && !s.hasCertificate(root)
+		return s.isPermanent(name) && !s.hasCertificate(name)
 	})
 }
 

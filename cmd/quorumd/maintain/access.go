@@ -2,6 +2,7 @@ package maintain
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -113,7 +114,7 @@ restart one after the other, under the lock. If the command is interrupted, run 
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	cli.SocketFlag(cmd, &socket)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := grants.CheckName(args[0]); err != nil {
+		if err := grants.CheckRevoke(args[0]); err != nil {
 			return cli.UsageError{Err: err}
 		}
 		return revoke(cmd.Context(), a, socket, args[0], !noRestart, yes)
@@ -138,26 +139,37 @@ func revoke(ctx context.Context, a *cli.App, socket, name string, restart, yes b
 		},
 		Ask: func(ctx context.Context) error { return confirmAll(ctx, a, questions, yes) },
 		Act: func(ctx context.Context) error {
-			answer, err := askAccess(ctx, a, socket, control.AccessRequest{Revoke: name})
+			request := control.AccessRequest{Revoke: name, EndWatches: restart && noRestart == nil}
+			answer, err := askAccess(ctx, a, socket, request)
+			if err != nil && ctx.Err() != nil {
+				return unfinished(ctx, name, err)
+			}
 			if err != nil {
 				return err
 			}
 			sayAll(a, append(answer.Notes, strings.ReplaceAll(stillPossible, "\n", " ")))
-			const open = "watches that it has already opened still get each change, until their member restarts"
+			a.UI.Say("Its open watches still get each change, until their member has restarted.")
 			if !restart {
-				a.UI.Say("The %s.", open)
 				return nil
 			}
 			if err = noRestart; err == nil {
-				err = endWatches(ctx, a, socket, agent)
+				err = awaitEndOfWatches(ctx, a, socket, request, answer)
 			}
 			if err != nil {
-				return fmt.Errorf("%w: the %s; correct this, and run the command again:\n%s", cli.ErrIncomplete, open, err.Error())
+				return unfinished(ctx, name, err)
 			}
 			a.UI.Say("Each member has restarted, so no watch of %s is left.", name)
 			return nil
 		},
 	})
+}
+
+func unfinished(ctx context.Context, name string, cause error) error {
+	next := "Correct this, and run the command again: " + cause.Error()
+	if ctx.Err() != nil {
+		next = "The command was interrupted, and the agents continue what they have begun. Run it again to see the revocation through."
+	}
+	return fmt.Errorf("%w: the revocation is unfinished, so open watches of %s can still get each change\n%s", cli.ErrIncomplete, name, next)
 }
 
 // restartQuestions returns an error if the members cannot all restart.
@@ -183,15 +195,20 @@ func restartQuestions(ctx context.Context, a *cli.App, agent *control.Client, re
 	return questions, err
 }
 
-// endWatches restarts each member. Requests that were already under way do not count, because they can skip a member.
-func endWatches(ctx context.Context, a *cli.App, socket string, agent *control.Client) error {
-	for {
-		answer, err := askAccess(ctx, a, socket, control.AccessRequest{EndWatches: true})
-		if err == nil {
-			err = followRestarts(ctx, a, agent, answer.Restarts)
+// awaitEndOfWatches follows the restarts of a revocation, and repeats its request as long as the agent asks for that.
+func awaitEndOfWatches(ctx context.Context, a *cli.App, socket string, request control.AccessRequest, answer control.AccessAnswer) error {
+	for answer.NoRestarts == "" {
+		if len(answer.Restarts.Instances) == 0 {
+			return nil
 		}
-		if err != nil || !answer.Restarts.Joined {
-			return namingCancel(ctx, err)
+		err := followRestarts(ctx, a, control.NewClient(a.ControlPath(socket)), answer.Restarts)
+		if err != nil || !answer.Again {
+			return err
+		}
+		a.UI.Say("Some of these restarts were requested before the revocation, so their members restart again.")
+		if answer, err = askAccess(ctx, a, socket, request); err != nil {
+			return err
 		}
 	}
+	return errors.New(answer.NoRestarts)
 }

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -34,7 +35,8 @@ func grantCommand(a *cli.App) *cobra.Command {
 		Short: "Give an application its own keys, and print its certificate",
 		Long: `Give an application the keys that begin with some prefixes, and print its certificate with its
 key. The command creates the user and the role NAME in etcd. A later grant for NAME replaces
-its rights. The same grant again only renews the certificate.
+its rights. The same grant again only renews the certificate. Write that one to a new file,
+because the shell's > empties the working one even if the command refuses.
 
 The preset kubernetes has /registry/ and the key compact_rev_key, and patroni has /service/.
 --prefix replaces the prefix of a preset. No grant reaches quorumd's own keys.
@@ -49,6 +51,7 @@ The command asks before it turns authentication on, takes a right away, or share
 applications. If it is interrupted, run it again.`,
 		Example: `  quorumd access grant billing --prefix /billing/ --write-ca ca.pem > billing.pem
   quorumd access grant reports --prefix /billing/ --read-only > reports.pem
+  quorumd access grant shop --prefix /shop/ > shop.new && mv shop.new shop.pem
   quorumd access grant kubernetes --preset kubernetes > kubernetes.pem
   quorumd access grant patroni --preset patroni --password-file password > patroni.pem`,
 		Args: cobra.ExactArgs(1),
@@ -142,6 +145,9 @@ func (f *grantFlags) readPassword(a *cli.App) (isNew bool, err error) {
 	}
 	if f.Password, err = certs.NewSecret(f.passwordFile).Read(); err != nil {
 		return false, fmt.Errorf("--password-file: %w", err)
+	}
+	if strings.TrimSpace(f.Password) != f.Password {
+		a.SayClean("warning: the password in %s begins or ends with a space, which is part of it. If that is a mistake, remove it, and repeat the grant.", f.passwordFile)
 	}
 	return false, nil
 }

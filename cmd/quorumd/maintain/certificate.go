@@ -54,17 +54,18 @@ user. Clients of etcd's HTTP gateway, such as Patroni, then need --gateway and a
 application must also trust the CAs that --write-ca writes.
 
 Without authentication, each certificate has full access. So a member then refuses a second
-name: use 'quorumd access grant', or add --full-access.
+name: use 'quorumd access grant', or add --full-access. With authentication, the name root needs
+that flag, too, and only a new CA ends its access.
 
-To renew a certificate, issue it again. On a member, the command saves its date in etcd, and
-'quorumd status' warns before that date. The warning ends with a new certificate for NAME, or
-with --forget.
+To renew a certificate, issue it again, into a new file. NAME keeps its rights. On a member, the
+command saves its date in etcd, and 'quorumd status' warns before that date. The warning ends
+with a new certificate for NAME, or with --forget.
 
 With --node instead of NAME, the command replaces the certificates of this node's etcd with
 ones that last as long as the CA, or for --lifetime, because nothing renews them without the
 agent. 'quorumd uninstall' includes this step. The agent must be stopped.`,
 		Example: `  quorumd certificate billing --write-ca ca.pem > billing.pem
-  quorumd certificate billing --lifetime 720h > billing.pem
+  quorumd certificate billing --lifetime 720h > billing.new && mv billing.new billing.pem
   quorumd certificate billing --parameter /quorumd/etcd/ca --region eu-central-1 > billing.pem
   quorumd certificate billing --ca etcd/ca.pem > billing.pem
   quorumd certificate patroni --gateway > patroni.pem

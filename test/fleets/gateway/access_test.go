@@ -3,11 +3,13 @@
 package gateway
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -49,6 +51,24 @@ func (n node) awaitTexts(what string, read func() ([]byte, error), texts ...stri
 	}))
 }
 
+// interruptRevocation sends Ctrl-C as soon as the command reports anything as done.
+func (n node) interruptRevocation(name string) {
+	cmd := exec.CommandContext(n.ctx, n.Quorumd, "access", "revoke", name, "--yes")
+	cmd.Env = n.AgentEnv()
+	pipe, err := cmd.StderrPipe()
+	n.must(errors.Join(err, cmd.Start()))
+	var said string
+	for lines := bufio.NewScanner(pipe); lines.Scan(); said += lines.Text() + "\n" {
+		if strings.HasPrefix(lines.Text(), name+" is revoked") {
+			n.must(cmd.Process.Signal(os.Interrupt))
+		}
+	}
+	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != 6 || !strings.Contains(said, "the revocation is unfinished") || strings.Contains(said, "Correct this") {
+		n.t.Fatalf("the interrupted command has ended with %v:\n%s", err, said)
+	}
+	n.t.Log(said)
+}
+
 // TestAccess separates two clients of gRPC and one of the gateway, and revokes one.
 func TestAccess(t *testing.T) {
 	n := newNode(t, time.Hour)
@@ -88,7 +108,12 @@ func TestAccess(t *testing.T) {
 	watch := reports.Watch(n.ctx, "/billing/totals/may", clientv3.WithCreatedNotify())
 	created := <-watch
 	n.must(created.Err())
-	n.run("access", "revoke", "reports", "--yes")
+	n.interruptRevocation("reports")
+	n.awaitTexts("the restart without the command", func() ([]byte, error) { return n.try("lock", "status", "--output", "json") }, `"restarted"`)
+	if out := n.run("access", "revoke", "reports", "--yes"); len(out) > 0 {
+		t.Errorf("the repeat has restarted a member again: %s", out)
+	}
+	n.settle()
 	_, err = billing.Put(n.ctx, "/billing/totals/may", "secret")
 	n.must(err)
 	for got := range watch {
@@ -99,6 +124,11 @@ func TestAccess(t *testing.T) {
 	}
 	n.must(n.ctx.Err())
 
+	n.refuses("would widen it", "certificate", "billing", "--full-access")
+	n.refuses("only a new CA", "certificate", "root")
+	n.run("certificate", "root", "--full-access")
+	n.refuses("only a new CA", "certificate", "root", "--forget")
+
 	var list grants.List
 	n.must(json.Unmarshal(n.run("access", "list", "--output", "json"), &list))
 	if a := list.Applications[0]; !list.Authentication || a.Name != "billing" || grants.Describe(a.Rights) != "/billing/*" || time.Until(a.Expires) < 364*24*time.Hour {
@@ -106,7 +136,7 @@ func TestAccess(t *testing.T) {
 	}
 	t.Logf("%s", n.run("access", "list"))
 	n.awaitTexts("the events", func() ([]byte, error) { return n.try("events") },
-		"billing gets a certificate with full access", "patroni is granted /service/*; authentication is on", "reports is revoked")
+		"billing gets a certificate with full access", "patroni is granted /service/*; authentication is on", "reports is revoked", "root gets a certificate with full access")
 	n.awaitTexts("the metrics", func() ([]byte, error) { return n.Get(n.ctx, n.MetricsURL()) },
 		`quorumd_application_info{access="revoked",application="reports"} 1`, `quorumd_application_certificate_expiry_timestamp_seconds{application="billing"}`)
 	n.settle()
