@@ -263,7 +263,11 @@ func TestReserveWithoutEtcd(t *testing.T) {
 	for _, compress := range []bool{false, true} {
 		t.Run(fmt.Sprint("compress ", compress), func(t *testing.T) {
 			l := newRoomLab(t)
-			l.overwrite(2)
+			value := make([]byte, mb)
+			for n := range 2 { // two keys, because etcd can clear the pages of an overwritten value
+				rand.Read(value)
+				got(l.c.Put(l.ctx, "/random/"+strconv.Itoa(n), string(value)))
+			}
 			l.disk = smalldisk.New(t, 60*mb)
 			l.useDir(l.disk)
 			l.u.Store = l.store
