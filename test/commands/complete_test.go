@@ -24,17 +24,44 @@ func TestLatestIsComplete(t *testing.T) {
 	}
 	n.stop()
 	n.etcd.Stop()
-	var last string
+	last := n.lastSegment()
+	n.must(os.Truncate(last, 10))
+	n.refusesGap("not all of it can be used")
+	n.must(os.Remove(last))
+	n.refusesGap("data directory has them")
+}
+
+// TestVerifyNeedsLastWrites deletes a segment that is only seconds old, so that its loss looks like the uploader's lag.
+func TestVerifyNeedsLastWrites(t *testing.T) {
+	t.Parallel()
+	n := newKubeadmNode(t)
+	n.awaitBackups()
+	for _, value := range []string{"first-write", "second-write"} {
+		n.put(value)
+		if out, code := n.quorumd("backup", "verify"); code != cli.ExitOK {
+			t.Fatalf("right after a write, the command exits with %d:\n%s", code, out)
+		}
+	}
+	n.stop()
+	n.must(os.Remove(n.lastSegment()))
+	for _, why := range []string{"the store does not have that part", "data directory has them"} {
+		out, code := n.quorumd("backup", "verify")
+		if code != cli.ExitIncomplete || !strings.Contains(out, why) || strings.Contains(out, "No segment") || !strings.Contains(out, "restore test: failed") {
+			t.Errorf("the command exits with %d, want 6, a failed test, and %q:\n%s", code, why, out)
+		}
+		n.etcd.Stop()
+	}
+}
+
+// lastSegment returns the path of the newest file of the stored log.
+func (n *kubeadmNode) lastSegment() (last string) {
 	n.must(filepath.WalkDir(n.dir, func(path string, _ os.DirEntry, err error) error {
 		if strings.Contains(path, "/log/") && filepath.Ext(path) == ".zst" {
 			last = path
 		}
 		return err
 	}))
-	n.must(os.Truncate(last, 10))
-	n.refusesGap("not all of it can be used")
-	n.must(os.Remove(last))
-	n.refusesGap("data directory has them")
+	return last
 }
 
 // refusesGap checks both commands, and follows the advice of the refusal.

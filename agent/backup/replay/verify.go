@@ -103,6 +103,11 @@ func (p Replayer) verifyUpTo(ctx context.Context, r backup.LogRange, newest back
 	return "", "", nil
 }
 
+// Contradicted is the name of a snapshot, as a part of the error that the log before it gives other data.
+type Contradicted string
+
+func (c Contradicted) Error() string { return string(c) }
+
 func (p Replayer) compare(ctx context.Context, r backup.LogRange, from backup.Snapshot, want Result) error {
 	got, err := p.from(ctx, r, from, rebuild.Forward{Index: want.At.Index})
 	if err != nil {
@@ -111,8 +116,8 @@ func (p Replayer) compare(ctx context.Context, r backup.LogRange, from backup.Sn
 	defer got.File.Close() // ignore the error, because the content is no longer needed
 	parts, err := rebuild.Differences(ctx, Path(got.File), Path(want.File))
 	if err == nil && len(parts) > 0 {
-		err = fmt.Errorf("a replay of the log from %s has other %s than %s, so one of the three is wrong; to compare the members, run: quorumd verify",
-			from.Name, strings.Join(parts, " and "), want.Base.Name)
+		err = fmt.Errorf("a replay of the log from %s has other %s than %w, so one of the three is wrong; to compare the members, run: quorumd verify",
+			from.Name, strings.Join(parts, " and "), Contradicted(want.Base.Name))
 	}
 	return err
 }

@@ -38,10 +38,30 @@ func witnessFor(ctx context.Context, a *cli.App, url string) witness {
 
 // unreadEnd returns an error if the store lacks the newest data of a cluster, or of this node's cluster for 0.
 func (w witness) unreadEnd(ctx context.Context, store *backup.Store, cluster model.ClusterID) error {
+	return w.unreadBefore(ctx, store, cluster, w.Lag())
+}
+
+// unreadWrites is like unreadEnd for this node's cluster, but the log must have each write before the command. It waits
+// for the next upload. Without a quorum, it compares the store with this node's data directory.
+func (w witness) unreadWrites(ctx context.Context, store *backup.Store) error {
+	if err := w.unreadBefore(ctx, store, 0, 0); err != nil || !w.own || w.Every == 0 || w.Now.Revision != 0 {
+		return err
+	}
+	w.OnDiskCluster, w.OnDisk = ownRevision(w.app)
+	if w.OnDisk <= 1 { // no key was ever written
+		return nil
+	}
+	end := model.LogPoint{Revision: replay.KnownRevision(ctx, store, w.Cluster)}
+	w.Others = nil // unreadBefore has compared their logs
+	return w.After(w.Cluster, end).Err()
+}
+
+// unreadBefore does not count the writes of the last period lag.
+func (w witness) unreadBefore(ctx context.Context, store *backup.Store, cluster model.ClusterID, lag time.Duration) error {
 	if cluster = cmp.Or(cluster, w.Cluster); !w.own || cluster != w.Cluster {
 		return nil
 	}
-	unread, err := w.End(ctx, store, cluster, w.Lag(), w.app.Step)
+	unread, err := w.End(ctx, store, cluster, lag, w.app.Step)
 	provenWhole := w.Every > 0 && w.Now.Revision != 0 && len(unread) == 0
 	if err != nil || provenWhole {
 		return err

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -56,7 +57,8 @@ the snapshot's size.`,
 		var unread error
 		if v.newest {
 			seen = witnessFor(ctx, a, from)
-			unread = seen.unreadEnd(ctx, store, 0)
+			unread = seen.unreadWrites(ctx, store)
+			v.lacksEnd = unread != nil
 		}
 		if seen.Now.Revision != 0 {
 			v.Hash = seen.agreedHash
@@ -90,6 +92,8 @@ type verification struct {
 	tryrestore.Test
 	ui          *cli.UI
 	newest, all bool
+	// lacksEnd reports whether the store lacks the last writes of this node's cluster.
+	lacksEnd bool
 }
 
 // snapshot returns the named snapshot, the last one if it is marked, or else the one that a restore would take. In a
@@ -107,8 +111,8 @@ func (v verification) snapshot(ctx context.Context, args []string, own model.Clu
 	return last, nil
 }
 
-// run returns the verdict, and each fault. If the members have confirmed the newest data, a fault of the earlier
-// backups changes the verdict only with --all. So it is that of the agents.
+// run returns the verdict, and each fault. The verdict on the newest data is that of the agents. So an earlier fault
+// changes it only if the log contradicts the snapshot, and the members have not confirmed its data.
 func (v verification) run(ctx context.Context, s backup.Snapshot) (r tryrestore.Result, err error) {
 	switch {
 	case s.Marked():
@@ -128,11 +132,37 @@ func (v verification) run(ctx context.Context, s backup.Snapshot) (r tryrestore.
 		return r, r.Err
 	}
 	earlier := v.earlier(ctx, s)
-	if earlier != nil && r.Members > 0 && r.Err == nil && !v.all {
-		return r, fmt.Errorf("the newest data can be restored, but not each earlier moment: %w", earlier)
+	inDoubt := r.Members == 0 && errors.Is(earlier, replay.Contradicted(s.Name))
+	if earlier != nil && r.Err == nil && v.newest && !inDoubt && ctx.Err() == nil {
+		return r.With(nil), fmt.Errorf("the newest data can be restored, but not each earlier moment: %w", eachOnce{earlier})
 	}
-	r = r.With(earlier)
-	return r, r.Err
+	if r = r.With(earlier); r.Err == nil {
+		return r, nil
+	}
+	err = eachOnce{r.Err}
+	r.Why = err.Error()
+	return r, err
+}
+
+// eachOnce leaves out the lines of an error that repeat another line, or its end. Several checks find the same damage.
+type eachOnce struct{ error }
+
+func (e eachOnce) Unwrap() error { return e.error }
+
+func (e eachOnce) Error() string {
+	lines, said := strings.Split(e.error.Error(), "\n"), map[string]bool{}
+	for _, line := range lines {
+		for _, cause, found := strings.Cut(line, ": "); found; _, cause, found = strings.Cut(cause, ": ") {
+			said[cause] = true
+		}
+	}
+	var kept []string
+	for _, line := range lines {
+		if !said[line] {
+			kept, said[line] = append(kept, line), true
+		}
+	}
+	return strings.Join(kept, "\n")
 }
 
 // earlier checks the backups before a snapshot.
@@ -146,7 +176,7 @@ func (v verification) earlier(ctx context.Context, s backup.Snapshot) (err error
 	}
 	if v.newest {
 		var ranges int
-		if ranges, err = v.Replayer.VerifyNames(ctx, s.Cluster); err == nil && ranges > 0 {
+		if ranges, err = v.Replayer.VerifyNames(ctx, s.Cluster); err == nil && ranges > 0 && !v.lacksEnd {
 			v.ui.Say("No segment of the log is missing.")
 		}
 	}
