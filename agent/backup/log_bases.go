@@ -54,6 +54,16 @@ func (s *Store) OldestBase(ctx context.Context, r LogRange) (Snapshot, error) {
 	return Snapshot{}, nil
 }
 
+// OldestWholeBase is like OldestBase, but passes over the snapshots that have a flaw.
+func (s *Store) OldestWholeBase(ctx context.Context, r LogRange) (Snapshot, error) {
+	for b, err := range s.Bases(ctx, r, 0, false) {
+		if err != nil || b.Flaw == "" {
+			return b, err
+		}
+	}
+	return Snapshot{}, nil
+}
+
 // LogAfter returns the range that has the most entries after a snapshot. Its Name is empty if no range
 // has a later mark.
 func (s *Store) LogAfter(ctx context.Context, b Snapshot) (best LogRange, err error) {

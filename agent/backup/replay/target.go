@@ -40,8 +40,18 @@ func (s Span) ReachesEnd(ctx context.Context, store *backup.Store) bool {
 // readDelay is more than the usual time between a write and the moment at which an agent reads its entry.
 const readDelay = 2 * time.Second
 
-// Spans returns what can be restored of a cluster, or of all clusters for 0. The oldest span is first.
-func Spans(ctx context.Context, store *backup.Store, cluster model.ClusterID) (spans []Span, err error) {
+// Spans returns what a replay can try of a cluster, or of all clusters for 0. The oldest span is first. A span can
+// begin with a snapshot that has a flaw, so that the replay names that cause.
+func Spans(ctx context.Context, store *backup.Store, cluster model.ClusterID) ([]Span, error) {
+	return spansFrom(ctx, store, cluster, store.OldestBase)
+}
+
+// Promised is like [Spans], but each span begins with a snapshot that has no flaw.
+func Promised(ctx context.Context, store *backup.Store, cluster model.ClusterID) ([]Span, error) {
+	return spansFrom(ctx, store, cluster, store.OldestWholeBase)
+}
+
+func spansFrom(ctx context.Context, store *backup.Store, cluster model.ClusterID, base func(context.Context, backup.LogRange) (backup.Snapshot, error)) (spans []Span, err error) {
 	ids := []model.ClusterID{cluster}
 	if cluster == 0 {
 		if ids, err = store.LogClusters(ctx); err != nil {
@@ -52,7 +62,7 @@ func Spans(ctx context.Context, store *backup.Store, cluster model.ClusterID) (s
 		for r, err := range store.LogRanges(ctx, id) {
 			var b backup.Snapshot
 			if err == nil {
-				b, err = store.OldestBase(ctx, r)
+				b, err = base(ctx, r)
 			}
 			if err != nil {
 				return nil, err

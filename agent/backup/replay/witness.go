@@ -113,12 +113,12 @@ func (w Witness) Unrestorable(ctx context.Context, store *backup.Store, cluster 
 	r, err := lastMarked(ctx, store, cluster)
 	var base backup.Snapshot
 	if r.Name != "" {
-		base, err = store.OldestBase(ctx, r)
+		base, err = store.OldestWholeBase(ctx, r)
 	}
 	if err != nil || base.Name != "" {
 		return err
 	}
-	spans, err := Spans(ctx, store, cluster)
+	spans, err := Promised(ctx, store, cluster)
 	if err != nil {
 		return err
 	}

@@ -60,6 +60,6 @@ func Try(ctx context.Context, cfg config.Config, store *backup.Store, b backup.S
 func (r *Replayed) reach(known int64) {
 	if len(r.Unread) == 0 && !r.Base.Final && known > r.Revision {
 		r.Unread = replay.Unread{{Cluster: r.Base.Cluster, From: r.End(), To: model.LogPoint{Revision: known}, Open: true,
-			Why: "the store has them only in backups that are marked or incomplete, or in a log that follows no usable backup"}}
+			Why: "no usable backup has them, and the log after the last one lacks them"}}
 	}
 }

@@ -110,6 +110,7 @@ DATA shows what is known about the data:
   confirmed     a later comparison has shown that its member had the data of a majority
   not-compared  no fault is known, and the members have not compared their data since
   marked        the data can be wrong, so the snapshot is restored only if you name it
+  unusable      its file is cut, missing or archived, or it has failed a test of the restore
 
 After a difference that no majority has decided, the store keeps a marked snapshot of each copy.
 NODE then shows whose data each snapshot has.
@@ -161,7 +162,7 @@ can be restored. With --log, it prints only these ranges, on standard output.`,
 			if s.Flaw != "" {
 				a.UI.Say("warning: %s cannot be restored, because %s", cli.Clean(s.Name), s.Flaw)
 			}
-			rows[i] = []string{s.Name, s.Time.UTC().Format(time.DateTime), model.Megabytes(s.Size), s.Etcd, strconv.Itoa(len(s.Voters)), string(s.Standing()), yesOrNo(s.Final)}
+			rows[i] = []string{s.Name, s.Time.UTC().Format(time.DateTime), model.Megabytes(s.Size), s.Etcd, strconv.Itoa(len(s.Voters)), dataColumn(s), yesOrNo(s.Final)}
 		}
 		if slices.ContainsFunc(list, backup.Snapshot.Compressed) { // scripts can expect FINAL to be the last column
 			header = append(header, "COMPRESSED")
@@ -231,6 +232,14 @@ func PrintSnapshot(u *cli.UI, format string, s backup.Snapshot) error {
 	}
 	_, err := fmt.Fprintf(u.Out, "%s (%s, etcd %s)\n", cli.Clean(s.Name), size, cli.Clean(s.Etcd))
 	return err
+}
+
+// dataColumn prefers a flaw of the files to what is known about the data that they had.
+func dataColumn(s backup.Snapshot) string {
+	if s.Flaw != "" {
+		return "unusable"
+	}
+	return string(s.Standing())
 }
 
 func compressedSize(s backup.Snapshot) string {

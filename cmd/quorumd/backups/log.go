@@ -146,7 +146,7 @@ func SayLaterLog(ctx context.Context, a *cli.App, s backup.Snapshot) {
 
 // listSpans prints the parts of the log that can be restored.
 func listSpans(ctx context.Context, u *cli.UI, store *backup.Store, cluster model.ClusterID, format string) error {
-	spans, err := replay.Spans(ctx, store, cluster)
+	spans, err := replay.Promised(ctx, store, cluster)
 	if err != nil {
 		return err
 	}
@@ -164,7 +164,7 @@ func listSpans(ctx context.Context, u *cli.UI, store *backup.Store, cluster mode
 // saySpans adds the parts of the log to the table of snapshots. It uses standard error, because scripts
 // read that table.
 func saySpans(ctx context.Context, u *cli.UI, store *backup.Store, cluster model.ClusterID) {
-	spans, err := replay.Spans(ctx, store, cluster)
+	spans, err := replay.Promised(ctx, store, cluster)
 	if err != nil {
 		u.Say("warning: cannot read the stored log: %s", cli.Clean(err.Error()))
 	}
