@@ -32,7 +32,11 @@ type Target struct {
 
 func (r *Restore) target() Target {
 	return Target{Config: r.cfg, Dirs: r.Job.Dirs, Saved: r.saved, Keep: func(dir string) string {
-		return "run '" + r.stopCommand() + "', and restore that data instead: " + shell.Command("quorumd restore", dir)
+		stop, words := "run '"+r.stopCommand()+"'", []string{dir}
+		if r.options.DryRun || r.options.OthersStopped || r.MustStop {
+			stop, words = stop+" here after the other nodes have stopped", append(words, "--others-stopped")
+		}
+		return stop + ", and restore that data instead: " + shell.Command("quorumd restore", words...)
 	}}
 }
 

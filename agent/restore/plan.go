@@ -129,7 +129,7 @@ func (r *Restore) chooseData(ctx context.Context, dirs datadir.Dirs, o Options) 
 
 // checkRestore is the check that a restore repeats after its question.
 func (r *Restore) checkRestore(ctx context.Context) ([]string, error) {
-	if r.options.DryRun || r.Started {
+	if r.options.DryRun || r.Started || r.Gap != nil {
 		return nil, nil
 	}
 	if err := cmp.Or(r.checkMounted(), r.checkNoRival(0)); err != nil {
@@ -159,12 +159,20 @@ func (r *Restore) checkJob(ctx context.Context, o Options) error {
 		r.Job = job
 	}
 	o.OtherCluster = o.OtherCluster || resumed || r.hasChosen(r.Job.Source, o)
+	if o.Lacks != nil {
+		r.Gap = o.Lacks(r.Replayed)
+	}
+	// The advice in the verdict depends on this.
+	r.MustStop = r.Gap != nil && !o.DryRun && (r.checkOldCluster(ctx, o) != nil || r.checkOthers(ctx, o) != nil)
 	if err := r.judgeData(ctx, o); err != nil {
 		return err
 	}
 	if isOtherData := r.saved.Data != nil && r.saved.Data.Content != r.Job.Source; isOtherData && r.saved.Phase.Holds() {
 		r.Verdict.Warnings = append(r.Verdict.Warnings, fmt.Sprintf("this is not the data of the unfinished restore on this node, which has read revision %d from %s; this command replaces that restore",
 			r.saved.Data.Revision, r.saved.Data.Selection))
+	}
+	if r.Gap != nil && !o.DryRun {
+		return context.Cause(ctx)
 	}
 	if err := r.checkOldCluster(ctx, o); err != nil || resumed { // an interrupted job can already use its disk space
 		return err

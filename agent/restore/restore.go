@@ -40,6 +40,8 @@ type Options struct {
 	DryRun bool
 	// Moment replaces Snapshot with data from the configured store. It can be nil.
 	Moment *source.Moment
+	// Lacks returns the writes that the data of Moment must have, but lacks. It can be nil.
+	Lacks func(source.Replayed) error
 	// OthersStopped skips the check whether other instances can start the old cluster again. A member
 	// that serves, or an agent that reports a leader, still prevents the restore.
 	OthersStopped bool
@@ -78,6 +80,10 @@ type Restore struct {
 	Backup backup.Snapshot
 	// Replayed describes the data of Options.Moment, or is zero.
 	Replayed source.Replayed
+	// Gap is the result of Options.Lacks. Plan does not refuse a cluster that runs then, so that the operator learns of
+	// the gap before stopping anything. It sets MustStop instead, and Run refuses.
+	Gap      error
+	MustStop bool
 	// LeasedKeys are the keys in the data that have a lease.
 	LeasedKeys []string
 	// Verdict has the warnings about the data.

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -30,6 +31,9 @@ func (r *Restore) checkNoRival(own model.ClusterID) error {
 	return nil
 }
 
+// ErrHealthy is a part of the refusal to replace a cluster that serves.
+var ErrHealthy = errors.New("is healthy")
+
 // refuseHealthy returns the refusal to replace a cluster that serves.
 func (r *Restore) refuseHealthy(c model.ClusterID) error {
 	var origin string
@@ -38,8 +42,8 @@ func (r *Restore) refuseHealthy(c model.ClusterID) error {
 	} else if isRestored && r.saved.Phase.Holds() && r.saved.OldCluster != c {
 		origin = "another node has restored the data; to join it, run '" + joinRestored + "'. Its "
 	}
-	return fmt.Errorf("%scluster %s is healthy: a restore would replace its data with older data. If you want that, first run this on each other node: %s. "+
-		"Then run this here: %s, and repeat this command with --others-stopped", origin, c, r.disableCommands(), r.stopCommand())
+	return fmt.Errorf("%scluster %s %w: a restore would replace its data with older data. If you want that, first run this on each other node: %s. "+
+		"Then run this here: %s, and repeat this command with --others-stopped", origin, c, ErrHealthy, r.disableCommands(), r.stopCommand())
 }
 
 // otherClusters describes each sign of a cluster other than own.

@@ -28,6 +28,9 @@ func (r *Restore) Start(ctx context.Context, report func(string)) error {
 	if r.options.DryRun {
 		return errors.New("a dry run has not checked that the old cluster is lost")
 	}
+	if r.Gap != nil {
+		return r.Gap
+	}
 	cluster, _, err := r.Job.IDs()
 	if err != nil || r.Started {
 		return err

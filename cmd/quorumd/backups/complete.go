@@ -70,8 +70,22 @@ func (d Demand) Lacks(ctx context.Context, r source.Replayed) error {
 	return d.missingBackup(ctx, r.Revision)
 }
 
+// Grows reports whether the cluster of the data still accepts writes that the demand will include. The last ones before
+// its members stop do not reach the store, because an upload needs a quorum.
+func (d Demand) Grows(r source.Replayed) bool {
+	return d.latest && d.Now.Revision != 0 && r.Base.Cluster == d.Cluster
+}
+
 // Refusal returns the error of a command that changes nothing because of a gap. accept restores the data that is left.
 // The error does not wrap the gap, whose exit code means that a command has a result.
 func Refusal(gap error, revision int64, accept string) error {
-	return fmt.Errorf("nothing was changed: %s\nThe store can restore revision %d. To accept the loss of all later writes, run: %s", gap.Error(), revision, accept)
+	return RefusalAfter(gap, revision, "", accept)
+}
+
+// RefusalAfter is like [Refusal], but the operator must take a step before accept, unless that step is "".
+func RefusalAfter(gap error, revision int64, step, accept string) error {
+	if step != "" {
+		step = "first " + step + ", and then "
+	}
+	return fmt.Errorf("nothing was changed: %s\nThe store can restore revision %d. To accept the loss of all later writes, %srun: %s", gap.Error(), revision, step, accept)
 }

@@ -3,7 +3,6 @@
 package repair
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/backup/source"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore"
 	"github.com/quorumd/quorumd/cmd/quorumd/backups"
@@ -148,12 +148,22 @@ func runRestore(ctx context.Context, a *cli.App, o restore.Options, flags *pflag
 		return a.BackupStore(ctx, url)
 	}
 	demand := backups.DemandOfRestore(ctx, a, o)
+	var pinned string // replaces --latest while the cluster serves
+	o.Lacks = func(data source.Replayed) error {
+		if demand.Grows(data) {
+			pinned = restoreCommand(acceptingWords(flags, data), true)
+		}
+		return demand.Lacks(ctx, data)
+	}
 	a.Step("checking the snapshot")
 	r, err := restore.Plan(ctx, cfg, o)
 	if err != nil {
 		// The check fails for the name of another node's backup. Other data can be newer than that backup.
 		if _, missing := os.Stat(o.Snapshot); missing != nil && !cli.IsStdin(o.Snapshot) {
 			warnOfMissingBackup(context.WithoutCancel(ctx), a, cfg, 0)
+		}
+		if pinned != "" && errors.Is(err, restore.ErrHealthy) {
+			return fmt.Errorf("%w.\n%s To restore the data that the store has now, run this instead: %s", err, latestCanRefuse, pinned)
 		}
 		return demand.WithOtherNodes(err)
 	}
@@ -162,15 +172,8 @@ func runRestore(ctx context.Context, a *cli.App, o restore.Options, flags *pflag
 		a.UI.Say("%s", r.DescribeRepeat())
 	} else {
 		previewRestore(ctx, a, cfg, r, o)
-		words, gap := repeatedWords(flags, o), demand.Lacks(ctx, r.Replayed)
-		if gap != nil {
-			words = acceptingWords(flags, r.Replayed)
-		}
-		if o.DryRun {
-			return cmp.Or(printDryRun(a.UI, r, restoreCommand(words, true), asJSON), gap)
-		}
-		if gap != nil {
-			return backups.Refusal(gap, r.Replayed.Revision, restoreCommand(words, o.OthersStopped))
+		if o.DryRun || r.Gap != nil {
+			return endWithoutRestore(a.UI, r, flags, o, pinned, asJSON)
 		}
 	}
 	if !r.Started {

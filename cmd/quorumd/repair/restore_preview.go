@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/spf13/pflag"
+
 	"github.com/quorumd/quorumd/agent/backup/source"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/daemon"
@@ -80,14 +82,39 @@ type dryRunResult struct {
 	Command string `json:"command"`
 }
 
-func printDryRun(u *cli.UI, r *restore.Restore, command string, asJSON bool) error {
+// latestCanRefuse explains why a command for a cluster that serves names a revision.
+const latestCanRefuse = "The last writes before the members stop do not reach the store, and --latest then refuses."
+
+// endWithoutRestore ends a dry run, or refuses a gap. Both name a command that works after the members have stopped.
+// pinned is that command if the same options would select other data by then.
+func endWithoutRestore(u *cli.UI, r *restore.Restore, flags *pflag.FlagSet, o restore.Options, pinned string, asJSON bool) error {
+	words := repeatedWords(flags, o)
+	if r.Gap != nil {
+		words = acceptingWords(flags, r.Replayed)
+	}
+	command := cmp.Or(pinned, restoreCommand(words, true))
+	switch {
+	case r.MustStop:
+		return backups.RefusalAfter(r.Gap, r.Replayed.Revision, stopStep(r), command)
+	case !o.DryRun:
+		return backups.Refusal(r.Gap, r.Replayed.Revision, restoreCommand(words, o.OthersStopped))
+	case pinned != "":
+		u.Say("%s So the command below names the data of this dry run.", latestCanRefuse)
+	}
 	if asJSON {
-		return u.JSON(dryRunResult{r.Contents.Revision, len(r.LeasedKeys), command})
+		return cmp.Or(u.JSON(dryRunResult{r.Contents.Revision, len(r.LeasedKeys), command}), r.Gap)
 	}
-	stop := "stopped etcd on all nodes"
-	if r.Managed {
-		stop = "run 'quorumd restore --stop' on each other node"
+	_, err := fmt.Fprintf(u.Out, "Nothing was changed. This node can restore revision %d. First %s, and then run here: %s\n", r.Contents.Revision, stopStep(r), cli.Clean(command))
+	return cmp.Or(err, r.Gap)
+}
+
+// stopStep says how to end the old cluster. A single member keeps its quorum, so it must stop, too.
+func stopStep(r *restore.Restore) string {
+	switch {
+	case !r.Managed:
+		return "stop etcd on all nodes"
+	case len(r.Contents.Members) == 1:
+		return "run 'quorumd restore --stop' on each node"
 	}
-	_, err := fmt.Fprintf(u.Out, "Nothing was changed. This node can restore revision %d. After you have %s, run here: %s\n", r.Contents.Revision, stop, cli.Clean(command))
-	return err
+	return "run 'quorumd restore --stop' on each other node"
 }

@@ -34,6 +34,9 @@ func logSuites() []suite {
 		{name: "the uploads of the log move", cfg: withLog, waits: true, scenarios: []scenario{
 			{name: "doctor on the node that has taken over", within: 3 * time.Minute, run: doctorOnNewUploader},
 		}},
+		{name: "a busy cluster with a log", cfg: withLog, scenarios: []scenario{
+			{name: "the latest data restored with the printed commands", within: 4 * time.Minute, run: restoreAsPrinted},
+		}},
 		{name: "the log in a directory", cfg: withLog, scenarios: []scenario{
 			{name: "the node that uploads replaced, then lost keys copied back", within: 3 * time.Minute, run: copyKeysBack},
 			{name: "the revision before a mistaken delete restored", within: 3 * time.Minute, run: restoreBeforeDelete},
