@@ -32,7 +32,7 @@ func restoreAsPrinted(w *world) error {
 	if exitCode(err) != 1 || strings.Contains(out, "stopping") {
 		return fmt.Errorf("a gap must be refused before anything stops, got %v:\n%s", err, out)
 	}
-	printedWords(out, `not all of it can be used(?s:.*)can restore revision \d+.* on each other node, and then run: quorumd restore (.* --others-stopped)`)
+	printedWords(out, `not all of it can be used(?s:.*)can restore revision \d+.* on each (?:other )?node, and then run: quorumd restore (.* --others-stopped)`)
 	saved := w.writtenKeys()
 	w.restoreAfterStop(printedWords(out, `restore that data instead: quorumd restore (.*)`), true)
 	return w.hasKeys(saved)
