@@ -281,6 +281,7 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 		Events: recorder,
 	}, all.Deps)
 	running.SetBreaks(breaks.Breaks())
+	running.SetSettings(n.loaded.SharedSettings())
 	n.watchBackupKeys(ctx, g, running)
 	n.watchFiles(ctx, g, running)
 	n.loop.Store(running)

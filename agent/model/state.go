@@ -288,6 +288,9 @@ type ReportState struct {
 	// CapacitySince is when the number of voters began to differ from the desired capacity, or zero if
 	// it does not differ.
 	CapacitySince time.Time
+	// SettingsSeen describes the members' settings while they differ, and SettingsSince is when it has last changed.
+	SettingsSeen  string
+	SettingsSince time.Time
 	// Writes has the newest attempt of each [Write] on any node. For MemberTagWrite, it has this
 	// node's own attempt.
 	Writes [NumWrites]WriteAttempt

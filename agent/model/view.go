@@ -53,6 +53,8 @@ type View struct {
 	BackupKeys BackupKeys
 	// OutdatedFiles are the files that a rollback of the system has taken back in time. They are for advice only.
 	OutdatedFiles []string
+	// Settings has a checksum for each key that all members should have in common, unless it has its default. It is for advice only.
+	Settings map[string]string
 	// StoreUse is what this agent tells the others about its backup store.
 	StoreUse StoreUse
 
@@ -293,6 +295,8 @@ type Peer struct {
 	NoBackupRoom string
 	// BackupKeys is View.BackupKeys of that agent.
 	BackupKeys BackupKeys
+	// Settings is View.Settings of that agent, or nil if it reports none.
+	Settings map[string]string
 	// StoreUse is View.StoreUse of that agent.
 	StoreUse StoreUse
 	// Breaks is View.Breaks of that agent.

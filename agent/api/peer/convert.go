@@ -79,6 +79,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 		Backups:     fromBackups(v, d),
 		Breaks:      slices.Clone(v.Breaks),
 		Verify:      fromVerify(&v, d),
+		Settings:    v.Settings,
 		Facts:       fromFacts(v),
 		Agents:      fromPeers(v, about.AgentURL),
 	}

@@ -29,6 +29,7 @@ func (s Status) Peer() model.Peer {
 	p.NamedBackup, p.Log, p.NoBackupRoom = s.namedBackup(), s.log(), s.noBackupRoom()
 	p.RestoreTest = s.restoreTest()
 	p.Breaks = s.breaks()
+	p.Settings = s.settings()
 	p.ListHash, p.Fence = s.list()
 	p.Readiness = s.Readiness.policy()
 	p.Space = s.Space.report()

@@ -70,6 +70,8 @@ type Status struct {
 	Verify *Verify `json:"verify,omitempty"`
 	// CAAnswer is missing unless the CA is in an SSM parameter.
 	CAAnswer *CAAnswer `json:"ca_answer,omitempty"`
+	// Settings has checksums, see [model.View]. It is missing on a worker.
+	Settings map[string]string `json:"settings,omitzero"`
 	// Agents are the other agents, as observed by this agent.
 	Agents []Agent `json:"agents"`
 }

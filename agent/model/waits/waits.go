@@ -131,6 +131,8 @@ const (
 	VolumeLeftAfter = 24 * time.Hour / speedUp
 	// LockHeldLongAfter is how long a node can hold the lock without a warning.
 	LockHeldLongAfter = 30 * time.Minute / speedUp
+	// SettingsDifferAfter is how long a rollout of new settings can pause without a warning.
+	SettingsDifferAfter = time.Hour / speedUp
 	// CapacityAfter is how long voters can be missing without a warning about the group's capacity.
 	CapacityAfter = 15 * time.Minute / speedUp
 )

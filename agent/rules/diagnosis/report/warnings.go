@@ -54,6 +54,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 		alarmWarnings(p, w)
 		quotaWarning(p, w)
 		learnerWarning(p, w)
+		settingsWarning(p, w)
 	}
 	advice.LinkWarnings(p, w)
 	advice.UnstableWarning(p, w)
@@ -232,9 +233,10 @@ func capacityWarning(p *know.Pass, w *warn.List) {
 	}
 }
 
-// Track records since when the number of voters has differed from the desired capacity.
-// Only the coordinator does this, because no other agent reads the group regularly.
+// Track records since when the members' settings differ, and since when the number of voters has differed from the
+// desired capacity. Only the coordinator does the latter, because no other agent reads the group regularly.
 func Track(p *know.Pass) {
+	trackSettings(p)
 	g := p.View.Group
 	p.State.CapacitySince = know.TrackSince(p.State.CapacitySince, p.Now, p.Coordinator && g.Known() && len(p.List.Voters()) != g.Value.Desired)
 }
