@@ -37,11 +37,16 @@ const (
 	SecretMode = 0o600
 )
 
-// Paths on each machine. machineMark has the cluster's name and the system, so that the script knows a
-// machine that it may update.
+// Names of files in /etc/quorumd of each machine.
 const (
-	machineCA   = "/etc/quorumd/ca.pem"
-	machineMark = "/etc/quorumd/installed"
+	// MarkFile has the cluster's name, the system and the revision, so that the script knows a machine that it may
+	// update. The scripts of earlier releases refuse a line with more than two words.
+	MarkFile = "installed"
+	// OriginFile has [MachineInput.Origin]. No file of the operator begins with a dot.
+	OriginFile = ".init.json"
+
+	machineCA   = machineOwnDir + CAFile
+	machineMark = machineOwnDir + MarkFile
 )
 
 // machineSystem is a system for which a deployment on machines has files.
@@ -76,6 +81,17 @@ type MachineInput struct {
 	Binary []byte
 	// Own are the operator's further files for /etc/quorumd, such as [EnvironmentFile]. Their names are relative to it.
 	Own []File
+	// Revisions name the states that the directory has had. The last one is the present state.
+	Revisions []string
+	// Origin is what a machine keeps, so that a lost directory can be rebuilt.
+	Origin []byte
+}
+
+func (in MachineInput) revision() string {
+	if len(in.Revisions) == 0 {
+		return "0"
+	}
+	return in.Revisions[len(in.Revisions)-1]
 }
 
 // checkMachines returns all mistakes in the flags of a deployment on machines.
@@ -128,7 +144,7 @@ func (d Deployment) MachineFiles(in MachineInput) ([]File, error) {
 		}
 		files = append(files, File{Name: s.ignition, Mode: SecretMode, Content: data})
 	}
-	return append(files, File{Name: ScriptFile, Mode: SecretMode, Content: d.script(setups, packed)}), nil
+	return append(files, File{Name: ScriptFile, Mode: SecretMode, Content: d.script(setups, packed, in)}), nil
 }
 
 // machine returns all files and units of one system, except the binaries.
@@ -140,7 +156,8 @@ func (d Deployment) machine(s machineSystem, in MachineInput) (machine, error) {
 	o := d.options(text)
 	o.Binary = Download{Present: true}
 	b := builder{options: o, config: c, bin: s.bin}
-	b.file(machineMark, 0o644, d.Name+" "+s.name+"\n")
+	b.file(machineMark, 0o644, d.Name+" "+s.name+" revision "+in.revision()+"\n")
+	b.file(machineOwnDir+OriginFile, SecretMode, string(in.Origin))
 	b.file(machineCA, SecretMode, in.CA)
 	switch s.format.system() {
 	case flatcar:

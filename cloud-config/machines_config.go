@@ -97,7 +97,7 @@ func (d Deployment) machineConfig(s machineSystem, in MachineInput) ([]byte, con
 		return nil, config.Config{}, err
 	}
 	own := strings.TrimRight(string(smallfile.UTF8(in.Config)), "\r\n") + "\n"
-	text := fmt.Appendf([]byte(own), "\n# quorumd init has added these keys.\ncluster: %q\ncertificates.ca: %s\ncertificates.dir: %s\nplatform.kind: static\nplatform.nodes:\n",
+	text := fmt.Appendf([]byte(own), "\n"+addedKeysHead+"\ncluster: %q\ncertificates.ca: %s\ncertificates.dir: %s\nplatform.kind: static\nplatform.nodes:\n",
 		d.Name, machineCA, s.certificates)
 	for _, e := range entries {
 		text = fmt.Appendf(text, "  - %q\n", e)
@@ -109,6 +109,23 @@ func (d Deployment) machineConfig(s machineSystem, in MachineInput) ([]byte, con
 		return nil, config.Config{}, cmp.Or(clash, err)
 	}
 	return text, r.Config, r.From.Locate(cmp.Or(checkMachineKeys(r.Config, in.Source), checkPaths(in.Source, r.Config, s.format)))
+}
+
+const (
+	addedKeysHead = "# quorumd init has added these keys."
+	addedLine     = pattern(`^(cluster|certificates\.ca|certificates\.dir|platform\.kind|platform\.nodes):|^  - "[^"]*=[^"]*"\s*$`)
+)
+
+// OwnConfig returns the operator's part of a machine's quorumd.yaml, including the lines that were appended there.
+func OwnConfig(machine []byte) (own []byte, found bool) {
+	before, after, found := strings.Cut(string(smallfile.UTF8(machine)), "\n"+addedKeysHead+"\n")
+	own = []byte(before)
+	for line := range strings.Lines(after) {
+		if !addedLine.MatchString(line) {
+			own = append(own, line...)
+		}
+	}
+	return own, found
 }
 
 // addedKeyError returns an error if a problem is in the lines that init has added after the last line

@@ -15,12 +15,13 @@ var scriptTemplate string
 
 // script returns the script that installs or updates a running machine. setups has the results of
 // scriptFunctions, and packed is the compressed binary.
-func (d Deployment) script(setups []string, packed string) []byte {
+func (d Deployment) script(setups []string, packed string, in MachineInput) []byte {
 	version, _ := d.etcd() // checkMachines has checked it
 	image, _ := d.options(nil).etcdImage()
 	var settings, binary strings.Builder
 	for _, s := range [][2]string{{"cluster", d.Name}, {"binary_url", d.BinaryURL}, {"binary_sum", d.BinarySHA256},
-		{"etcd_version", version.String()}, {"etcd_image", image.String()}, {"etcd_url", d.Machines.EtcdURL}, {"etcd_sum", d.Machines.EtcdSHA256}} {
+		{"etcd_version", version.String()}, {"etcd_image", image.String()}, {"etcd_url", d.Machines.EtcdURL}, {"etcd_sum", d.Machines.EtcdSHA256},
+		{"revision", in.revision()}, {"revisions", strings.Join(in.Revisions, " ")}} {
 		fmt.Fprintf(&settings, "%s=%s\n", s[0], shell.Quote(s[1]))
 	}
 	const bytesInLine = 57 // 76 characters, as the program base64 writes them
@@ -39,7 +40,13 @@ func scriptFunctions(s machineSystem, m machine) string {
 	for _, f := range m.allFiles() {
 		fmt.Fprintf(&b, "\tstage %s %#o %s\n", shell.Quote(f.path), f.mode, shell.Quote(f.content))
 	}
-	fmt.Fprintf(&b, "}\n\nstart_%s() {\n", s.name)
+	var enabled []string
+	for _, u := range m.units {
+		if u.enabled {
+			enabled = append(enabled, u.name)
+		}
+	}
+	fmt.Fprintf(&b, "}\n\nunits_%[1]s() { echo %[2]s; }\n\ndirs_%[1]s() { echo %[3]s; }\n\nstart_%[1]s() {\n", s.name, strings.Join(enabled, " "), strings.Join(m.dirs, " "))
 	commands := m.allCommands()
 	// The last command starts the units. An agent that already runs must also read the new files.
 	commands = slices.Insert(commands, len(commands)-1, append([]string{"mkdir", "-p"}, m.dirs...), []string{"systemctl", "restart", agentUnit})

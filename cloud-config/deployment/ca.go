@@ -5,13 +5,12 @@ import (
 	"errors"
 	"io"
 	"os"
-	"path/filepath"
 
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 )
 
 // CAFile returns the file with the CA in a directory of init --nodes.
-func CAFile(dir string) (string, error) {
+func CAFile(ctx context.Context, dir string) (string, error) {
 	d, _, err := readDirectory(dir)
 	if err != nil {
 		return "", mistake("--dir needs a directory that quorumd init --nodes has written: %w", err)
@@ -19,7 +18,13 @@ func CAFile(dir string) (string, error) {
 	if d.Machines == nil {
 		return "", UsageError{errors.New("the directory is for a cluster in AWS, whose CA is in an SSM parameter: name that one with --parameter")}
 	}
-	return filepath.Join(dir, cloudconfig.CAFile), nil
+	return inSecrets(dir, cloudconfig.CAFile), checkSources(ctx, dir)
+}
+
+// checkSources prepares the change of a secret, which must not begin with an outdated copy.
+func checkSources(ctx context.Context, dir string) error {
+	_, err := Command{Say: func(string, ...any) {}}.openSources(ctx, dir)
+	return err
 }
 
 // UpdateCA writes the files of a directory again that contain its CA or its backup key. It returns the command that takes

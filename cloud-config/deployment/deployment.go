@@ -52,6 +52,9 @@ func (c Command) Run(ctx context.Context, o Options) error {
 	if o.Update {
 		return c.update(ctx, o)
 	}
+	if o.has("from") {
+		return c.rebuild(ctx, o)
+	}
 	if err := o.checkKind(o.has("nodes")); err != nil {
 		return err
 	}
@@ -119,6 +122,12 @@ func (c Command) update(ctx context.Context, o Options) error {
 	if err != nil {
 		return UsageError{err}
 	}
+	var sources machineSources
+	if d.Machines != nil {
+		if sources, err = c.openSources(ctx, o.Dir); err != nil {
+			return err
+		}
+	}
 	b, err := o.updatedBinary(&d)
 	if err == nil {
 		err = d.Check()
@@ -130,7 +139,10 @@ func (c Command) update(ctx context.Context, o Options) error {
 	if err != nil {
 		return UsageError{err}
 	}
-	if d.Own, err = c.ReadOwn(o.Dir); err != nil {
+	if d.Machines != nil {
+		d.Own = sources.own()
+		c.warnOfUnused(d.Own, o.Dir)
+	} else if d.Own, err = c.ReadOwn(o.Dir); err != nil {
 		return err
 	}
 	before := configuration
@@ -147,7 +159,7 @@ func (c Command) update(ctx context.Context, o Options) error {
 	c.SayWarningsOf(source, configuration)
 	c.warnOfBinary(o.Dir, b)
 	if d.Machines != nil {
-		err = c.updateOnMachines(ctx, o.Dir, saved, d, cloudconfig.MachineInput{Config: configuration, Source: source, Binary: b.content}, b, edited)
+		err = c.updateOnMachines(ctx, o.Dir, saved, d, cloudconfig.MachineInput{Config: configuration, Source: source, Binary: b.content}, sources, b, edited)
 	} else {
 		err = c.updateInAWS(ctx, o.Dir, saved, d, configuration, b, edited)
 	}

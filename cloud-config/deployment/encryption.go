@@ -1,6 +1,7 @@
 package deployment
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -30,15 +31,16 @@ func (o Options) withEncryption(d cloudconfig.Deployment, configuration []byte) 
 	return cloudconfig.WithEncryption(configuration, e), true
 }
 
-// addBackupKey adds a new key to the input, unless the operator has brought one. It returns what the directory needs.
-func addBackupKey(in *cloudconfig.MachineInput) ([]cloudconfig.File, error) {
-	if slices.ContainsFunc(in.Own, func(f cloudconfig.File) bool { return f.Name == cloudconfig.BackupKeyFile }) {
+// addBackupKey adds a new key, unless the operator has brought one. It returns what the directory needs.
+func (s *machineSources) addBackupKey() ([]cloudconfig.File, error) {
+	if slices.ContainsFunc(s.secret.Files, func(f cloudconfig.File) bool { return f.Name == cloudconfig.BackupKeyFile }) {
 		return nil, nil
 	}
 	text, _, err := backupkey.Prepend("")
 	key := cloudconfig.File{Name: cloudconfig.BackupKeyFile, Mode: cloudconfig.SecretMode, Content: []byte(text)}
-	in.Own = append(in.Own, key)
-	key.Name = filepath.Join(cloudconfig.OwnFilesDir, key.Name)
+	s.secret.Files = append(s.secret.Files, key)
+	slices.SortFunc(s.secret.Files, byName)
+	key.Name = inSecrets("", cloudconfig.OwnFilesDir, key.Name)
 	return []cloudconfig.File{key}, err
 }
 
@@ -52,7 +54,7 @@ func keyFileIn(dir string, e config.BackupEncryption) string {
 	if !below {
 		return ""
 	}
-	return filepath.Join(dir, cloudconfig.OwnFilesDir, name)
+	return inSecrets(dir, cloudconfig.OwnFilesDir, name)
 }
 
 // sayEncryption says what the operator must keep.
@@ -79,7 +81,7 @@ func (c Command) sayEncryption(d cloudconfig.Deployment, configuration []byte, d
 }
 
 // BackupKeyFile returns the file with the backup keys in a directory of init --nodes.
-func BackupKeyFile(dir string) (string, error) {
+func BackupKeyFile(ctx context.Context, dir string) (string, error) {
 	d, configuration, err := readDirectory(dir)
 	if err != nil {
 		return "", mistake("--dir needs a directory that quorumd init --nodes has written: %w", err)
@@ -92,6 +94,6 @@ func BackupKeyFile(dir string) (string, error) {
 	case d.Machines == nil || keyFileIn(dir, e) == "":
 		return "", mistake("the directory does not give %s to the machines: name your copy of that file with --file", e.KeyFile)
 	default:
-		return keyFileIn(dir, e), nil
+		return keyFileIn(dir, e), checkSources(ctx, dir)
 	}
 }

@@ -52,6 +52,17 @@ func versionOf(d savedDeployment) int {
 	return awsVersion
 }
 
+func savedOf(d cloudconfig.Deployment) savedDeployment {
+	s := savedDeployment{Deployment: d, HasOwnPart: d.Own.Ignition != nil || d.OwnURL() != "", HasKey: d.Machines == nil}
+	s.Version = versionOf(s)
+	return s
+}
+
+func (s savedDeployment) file() (cloudconfig.File, error) {
+	text, err := json.MarshalIndent(s, "", "  ")
+	return cloudconfig.File{Name: deploymentFile, Mode: 0o644, Content: append(text, '\n')}, err
+}
+
 // deploymentFiles returns all files of the directory except quorumd.yaml. deploymentFile is the first
 // one, so that an update that was cut off can be repeated.
 func deploymentFiles(d cloudconfig.Deployment, configuration []byte, source string, b agentBinary) ([]cloudconfig.File, error) {
@@ -67,10 +78,8 @@ func withOwnFiles(d cloudconfig.Deployment, b agentBinary, templates []cloudconf
 	if err != nil {
 		return nil, fmt.Errorf("write the templates: %w", err)
 	}
-	s := savedDeployment{Deployment: d, HasOwnPart: d.Own.Ignition != nil || d.OwnURL() != "", HasKey: d.Machines == nil}
-	s.Version = versionOf(s)
-	saved, err := json.MarshalIndent(s, "", "  ")
-	files := []cloudconfig.File{{Name: deploymentFile, Mode: 0o644, Content: append(saved, '\n')}}
+	saved, err := savedOf(d).file()
+	files := []cloudconfig.File{saved}
 	if b.content != nil {
 		files = append(files, cloudconfig.File{Name: cloudconfig.BinaryFile, Mode: 0o755, Content: b.content})
 	}

@@ -20,7 +20,7 @@ import (
 
 // machineFlags are only for a deployment on machines, and commonFlags are for both kinds.
 var (
-	machineFlags = []string{"nodes", "ssh-key", "etcd-url", "etcd-sha256"}
+	machineFlags = []string{"nodes", "ssh-key", "etcd-url", "etcd-sha256", "from"}
 	commonFlags  = []string{"dir", "update", "binary", "binary-url", "binary-sha256", "etcd-version", "etcd-image", "encrypt-backups"}
 )
 
@@ -54,33 +54,24 @@ func (c Command) createOnMachines(o Options) error {
 	}
 	d.PinEtcd()
 	in := cloudconfig.MachineInput{Config: d.MachinesConfig(), Source: cloudconfig.ConfigFile, Binary: b.content}
-	environment := cloudconfig.EmptyEnvironment()
-	in.Own = []cloudconfig.File{environment}
-	if in.CA, err = issuer.NewCA(d.Name, time.Now()); err != nil {
+	sources := machineSources{secret: cloudconfig.Own{Files: []cloudconfig.File{cloudconfig.EmptyEnvironment()}}}
+	if sources.ca, err = issuer.NewCA(d.Name, time.Now()); err != nil {
 		return fmt.Errorf("create the CA: %w", err)
 	}
-	var key []cloudconfig.File
 	if in.Config, _ = o.withEncryption(d, in.Config); o.EncryptBackups {
-		if key, err = addBackupKey(&in); err != nil {
+		if _, err = sources.addBackupKey(); err != nil {
 			return err
 		}
 	}
-	generated, err := d.MachineFiles(in)
-	files, err := withOwnFiles(d, b, generated, err)
+	files, err := c.machineFiles(o.Dir, d, &in, sources, b)
 	if err != nil {
 		return err
 	}
-	if files, err = c.withMonitoring(files, o.Dir, d, in.Config); err != nil {
-		return err
-	}
-	files = append(slices.Concat(files, key), configFile(in.Config), environment,
-		cloudconfig.File{Name: cloudconfig.CAFile, Mode: cloudconfig.SecretMode, Content: []byte(in.CA)},
-		cloudconfig.File{Name: ".gitignore", Mode: 0o644, Content: []byte("# Several files here contain the key of the CA.\n*\n")})
-	if err := createDirectory(o.Dir, 0o700, files); err != nil {
+	if err := c.createMachineDirectory(o.Dir, slices.Concat(sources.files(), files, []cloudconfig.File{configFile(in.Config)})); err != nil {
 		return err
 	}
 	c.sayMachines(d, b, o.Dir)
-	c.Say("The cluster has TLS. Each user that can read this directory can get access to etcd, so keep it secret.")
+	c.Say("The cluster has TLS. The directory can go into Git, which gets only its settings. Keep %s in a safe place, because it gives access to etcd (docs/git.md).", inSecrets(o.Dir))
 	c.Say("Each machine keeps only the backups that it makes, until you give all machines one store (docs/machines.md).")
 	c.sayEncryption(d, in.Config, o.Dir)
 	if len(d.Machines.SSHKeys) == 0 {
@@ -92,35 +83,52 @@ func (c Command) createOnMachines(o Options) error {
 	return err
 }
 
+func (c Command) createMachineDirectory(dir string, files []cloudconfig.File) error {
+	if err := createDirectory(dir, 0o700, files); err != nil {
+		return err
+	}
+	return c.keepSecretsApart(dir)
+}
+
+// machineFiles completes the input, and returns the generated files. The revision comes before the script that names it.
+func (c Command) machineFiles(dir string, d cloudconfig.Deployment, in *cloudconfig.MachineInput, s machineSources, b agentBinary) (_ []cloudconfig.File, err error) {
+	history := s.history.with(s.settingsSum(d, in.Config), s.secretsSum())
+	in.CA, in.Own, in.Revisions = s.ca, s.own().Files, history.ids()
+	if in.Origin, err = s.origin(d, history); err != nil {
+		return nil, err
+	}
+	generated, err := d.MachineFiles(*in)
+	files, err := withOwnFiles(d, b, append(history.files(), generated...), err)
+	if err != nil {
+		return nil, err
+	}
+	return c.withMonitoring(files, dir, d, in.Config)
+}
+
 // updateOnMachines writes the generated files again. It keeps the CA, quorumd.yaml and the operator's other files.
 // edited is that of [Command.updateInAWS].
-func (c Command) updateOnMachines(ctx context.Context, dir string, saved, d cloudconfig.Deployment, in cloudconfig.MachineInput, b agentBinary, edited []cloudconfig.File) error {
+func (c Command) updateOnMachines(ctx context.Context, dir string, saved, d cloudconfig.Deployment, in cloudconfig.MachineInput, s machineSources, b agentBinary, edited []cloudconfig.File) error {
 	if err := checkNewList(*saved.Machines, *d.Machines); err != nil {
 		return UsageError{err}
 	}
-	var err error
-	if in.CA, err = issuer.File(filepath.Join(dir, cloudconfig.CAFile)).Load(ctx, d.CertifiedHosts(in), time.Now()); err != nil {
-		return mistake("%w; an update creates no CA, and each member has a copy in /etc/quorumd/ca.pem", err)
+	if _, err := issuer.File(inSecrets(dir, cloudconfig.CAFile)).Load(ctx, d.CertifiedHosts(in), time.Now()); err != nil {
+		return mistake(noNewCA, err)
 	}
-	in.Own = d.Own.Files
 	if len(edited) > 0 {
-		key, err := addBackupKey(&in)
+		key, err := s.addBackupKey()
 		if err != nil {
 			return err
 		}
 		edited = append(key, edited...)
 	}
-	generated, err := d.MachineFiles(in)
-	files, err := withOwnFiles(d, b, generated, err)
+	files, err := c.machineFiles(dir, d, &in, s, b)
 	if err != nil {
-		return err
-	}
-	if files, err = c.withMonitoring(files, dir, d, in.Config); err != nil {
 		return err
 	}
 	for _, lack := range d.LacksOfNewMachine(in) {
 		c.warn("%s.", lack)
 	}
+	defer linkSecrets(dir)
 	return replaceFiles(dir, append(edited, files...))
 }
 

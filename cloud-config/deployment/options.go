@@ -16,6 +16,8 @@ type Options struct {
 	Given       cloudconfig.Deployment
 	Dir, Binary string
 	Update      bool
+	// From is /etc/quorumd of a machine, or a copy of it.
+	From string
 	// EncryptBackups adds backup.encryption to quorumd.yaml, which alone saves that choice.
 	EncryptBackups bool
 	// Machines and SSHKeyFile have the flags for a list of machines.
@@ -33,6 +35,8 @@ func (o Options) checkFlags() error {
 	switch {
 	case o.has("config"):
 		return errors.New("init does not use --config: edit the quorumd.yaml that init writes, and run init again with --update")
+	case o.Update && o.has("from"):
+		return errors.New("--from writes a new directory: remove --update, and choose a new --dir if the old one still exists")
 	case o.Update && o.has("encrypt-backups") && !o.EncryptBackups:
 		return errors.New("no flag turns encryption off: replace backup.encryption in quorumd.yaml with backup.allow_plain_text: true, and keep the key for the old backups")
 	case o.has("binary") && o.Given.BinaryURL != "":
@@ -71,7 +75,7 @@ func (o Options) applyTo(d cloudconfig.Deployment) (cloudconfig.Deployment, erro
 			d.EtcdVersion = g.EtcdVersion
 		case "etcd-image":
 			d.EtcdImage = g.EtcdImage
-		case "update", "dir", "binary-sha256", "encrypt-backups":
+		case "update", "dir", "from", "binary-sha256", "encrypt-backups":
 		case "nodes", "ssh-key", "etcd-url", "etcd-sha256": // see applyToMachines
 		default:
 			fixed = append(fixed, "--"+flag)
@@ -112,8 +116,11 @@ func (o Options) updatedBinary(d *cloudconfig.Deployment) (agentBinary, error) {
 	if !o.has("binary") {
 		file := filepath.Join(o.Dir, cloudconfig.BinaryFile)
 		b, err := readAgentBinary(file)
+		if !exists(file) { // Git does not have it
+			b, err = o.chosenBinary()
+		}
 		if err != nil || b.sum != d.BinarySHA256 {
-			return b, fmt.Errorf("%s is missing or has changed: name the agent's binary with --binary FILE", file)
+			return b, fmt.Errorf("%s is missing or has changed: name the agent's binary with --binary FILE; that of the nodes has the SHA-256 %s", file, d.BinarySHA256)
 		}
 		return b, nil
 	}

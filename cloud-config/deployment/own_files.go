@@ -18,7 +18,22 @@ import (
 
 // ReadOwn reads what an operator has put into a directory for all nodes, and warns of what it leaves out.
 // It uses only Say.
-func (c Command) ReadOwn(dir string) (own cloudconfig.Own, err error) {
+func (c Command) ReadOwn(dir string) (cloudconfig.Own, error) {
+	own, err := c.readOwn(dir)
+	if err == nil {
+		c.warnOfUnused(own, dir)
+	}
+	return own, err
+}
+
+func (c Command) warnOfUnused(own cloudconfig.Own, dir string) {
+	entries, _ := os.ReadDir(dir) // the caller has read it
+	for _, e := range entries {
+		c.warnIfUnused(own, dir, e.Name())
+	}
+}
+
+func (c Command) readOwn(dir string) (own cloudconfig.Own, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		var files []cloudconfig.File
@@ -35,9 +50,6 @@ func (c Command) ReadOwn(dir string) (own cloudconfig.Own, err error) {
 	}
 	if err != nil {
 		return own, mistake("read the files for the machines: %w", err)
-	}
-	for _, e := range entries {
-		c.warnIfUnused(own, dir, e.Name())
 	}
 	return own, nil
 }

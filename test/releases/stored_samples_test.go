@@ -83,6 +83,17 @@ func opensDeployment(t *testing.T, dir string) {
 	check(t, os.CopyFS(updated, os.DirFS(dir)))
 	must(candidate(t).run(t, "init", "etcd", "--update", "--dir", updated))(t)
 	keepsFile(t, "init.json", dir, updated)
+	if _, err := os.Stat(filepath.Join(dir, "ca.pem")); err != nil {
+		return // a directory for AWS
+	}
+	for _, name := range []string{"ca.pem", "agent.env"} {
+		was, _ := os.ReadFile(filepath.Join(dir, name)) // the first release has no agent.env
+		for _, path := range []string{name, "secrets/" + name} {
+			if now, _ := os.ReadFile(filepath.Join(updated, path)); string(now) != string(was) {
+				t.Errorf("%s does not have the content of the release's %s", path, name)
+			}
+		}
+	}
 }
 
 func keepsFile(t *testing.T, name, was, now string) {

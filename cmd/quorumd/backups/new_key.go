@@ -52,7 +52,7 @@ docs/encryption.md has all steps.`,
 }
 
 func newKeyInDirectory(ctx context.Context, a *cli.App, dir string) error {
-	file, err := deployment.BackupKeyFile(dir)
+	file, err := deployment.BackupKeyFile(ctx, dir)
 	if err != nil {
 		return cli.UsageError{Err: err}
 	}

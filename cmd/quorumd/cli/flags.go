@@ -17,7 +17,7 @@ import (
 // The flags whose values the shell completes with files, or only with directories.
 var (
 	fileFlags      = []string{"backup-key", "binary", "ca", "ca-file", "cert-file", "config", "file", "key-file", "manifest", "password-file", "socket", "ssh-key", "write-ca"}
-	directoryFlags = []string{"data-dir", "dir", "state-dir"}
+	directoryFlags = []string{"data-dir", "dir", "from", "state-dir"}
 )
 
 // UnifyFlags makes each kind of flag work in the same way, in a command and in all commands below it.

@@ -175,7 +175,7 @@ func editCA(ctx context.Context, a *cli.App, place caPlace, change func(issuer.E
 		edit, err = change(store)
 		return edit, "", err
 	case place.dir != "":
-		if place.file, err = deployment.CAFile(place.dir); err != nil {
+		if place.file, err = deployment.CAFile(ctx, place.dir); err != nil {
 			return edit, "", cli.UsageError{Err: err}
 		}
 	}

@@ -22,9 +22,9 @@ that deploy it.
 
 With --nodes, the cluster runs on your own machines, and init sends no request. The directory has
 a new CA, a script for a running Debian or Ubuntu, and Ignition files for Flatcar and Fedora
-CoreOS. Keep it, and keep it secret, because it has the keys of the CA and of the backups. The
-cluster has TLS, encrypted backups, compaction, comparisons of the data and automatic
-defragmentation.
+CoreOS. Its settings can go into Git. Keep its subdirectory secrets/ in a safe place, because it
+has the keys of the CA and of the backups. --from rebuilds a lost directory. The cluster has TLS,
+encrypted backups, compaction, comparisons of the data and automatic defragmentation.
 
 With --vpc, the cluster runs in AWS. The directory has quorumd.yaml, the agent's binary, and a
 Terraform module or CloudFormation templates.
@@ -86,6 +86,7 @@ func InitCommand(a *cli.App) *cobra.Command {
 	flags.StringVar(&d.Image, "image", "", "id of the first image (default: the newest stable image of the system)")
 	flags.StringVar(&d.Zone, "zone", "", "id of an existing Route 53 zone (default: create a private zone)")
 	flags.StringVar(&d.DNSName, "dns-name", "", "the name for clients (default: NAME.quorumd.internal, or NAME in --zone)")
+	flags.StringVar(&o.From, "from", "", "rebuild a lost directory of --nodes from `DIR`, which is /etc/quorumd of a machine, or a copy of it")
 	flags.BoolVar(&o.Update, "update", false, "write the templates of an existing directory again; the flags below can change")
 	flags.BoolVar(&o.EncryptBackups, "encrypt-backups", false, "encrypt the backups on the nodes, with a key that no user data has (default with --nodes: a key that the files for Ignition have)")
 	flags.IntVar(&d.Size, "size", 3, "number of members: 3, 5 or 7")

@@ -32,7 +32,8 @@ type ownMachines struct {
 
 const machinesPage, nodesPage, upgradePage = "machines.md", "nodes.md", "upgrade.md"
 
-func newOwnMachines(t *testing.T, system *distros.System) *ownMachines {
+// newOwnMachines boots the operator's computer, which also gets the directories in programs.
+func newOwnMachines(t *testing.T, system *distros.System, programs ...string) *ownMachines {
 	o := &ownMachines{staticCluster: &staticCluster{t: t, unit: etcdUnit}, system: system}
 	var cfg Config
 	cfg.setDefaults()
@@ -46,6 +47,9 @@ func newOwnMachines(t *testing.T, system *distros.System) *ownMachines {
 	o.must(err)
 	o.computer = o.addHost("computer", 9)
 	o.computer.Bind(o.bin.quorumd, "/usr/local/bin/quorumd")
+	for _, dir := range programs {
+		o.computer.Bind(dir, dir)
+	}
 	o.must(distros.Debian.Boot(t.Context(), o.computer.Host, o.internet))
 	o.computer.run(`ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519; printf 'User core\nStrictHostKeyChecking accept-new\nLogLevel error\n' >~/.ssh/config`)
 	return o
