@@ -111,3 +111,24 @@ func TestReleaseAfterRestartOfEtcd(t *testing.T) {
 	n.await(cli.ExitOK, "cannot read the locks.*connection refused", "lock", "status")
 	n.cluster.StartAll()
 }
+
+func TestHealthWaits(t *testing.T) {
+	t.Parallel()
+	g, none := newStagedAgent(t), &stagedAgent{dir: t.TempDir()}
+	bubble.Test(t, func(t *testing.T) {
+		takes := func(g *stagedAgent, command string, code int, text string, least, most time.Duration) {
+			t.Helper()
+			began := time.Now()
+			if g.expect(t, nil, command, code, text); time.Since(began) < least || time.Since(began) > most {
+				t.Errorf("quorumd %s has taken %s, want %s to %s", command, time.Since(began), least, most)
+			}
+		}
+		takes(g, "health --wait 5m", cli.ExitOK, "etcd OK", 0, 0)
+		g.change(func(*stagedAgent) { g.away = 200 }) // longer than other commands wait for an agent
+		takes(g, "health --wait 5m", cli.ExitOK, "etcd OK", 30*time.Second, 2*time.Minute)
+		g.change(func(*stagedAgent) { g.status.Cluster.State = string(model.ClusterDown) })
+		takes(g, "health", 2, "etcd DOWN", 0, 0)
+		takes(g, "health --wait 10s", 2, "etcd DOWN", 10*time.Second, 11*time.Second)
+		takes(none, "health --wait 10s", 3, "not running", 10*time.Second, 11*time.Second)
+	})
+}
