@@ -14,7 +14,7 @@ import (
 )
 
 // KeepBackupKey is what each set-up says after it has named the place of the key.
-const KeepBackupKey = "Without the key, all backups are lost. Keep a copy, for example in a password manager, but not next to the backups, in Git or in user data."
+const KeepBackupKey = "Without the key, all backups are lost. Keep a copy, for example in a password manager, but not next to the backups, in Git or in a cloud's boot configuration."
 
 // OfflineBackupKey follows KeepBackupKey.
 const OfflineBackupKey = "To add a key that you keep offline, read: quorumd docs encryption keep-a-key-offline"
@@ -67,7 +67,7 @@ func (c Command) sayEncryption(d cloudconfig.Deployment, configuration []byte, d
 	case missing == nil && d.Machines != nil:
 		c.Say("The machines encrypt the backups with the key in %s.", file)
 		if d.Machines.IgnitionHasBackupKey {
-			c.Say("The files for Ignition contain that key. If they become a cloud's user data, leave it out with --update --encrypt-backups.")
+			c.Say("The files for Ignition contain that key. If they become a cloud's boot configuration, leave it out with --update --encrypt-backups.")
 		} else {
 			c.Say("The files for Ignition lack that key, but contain that of the CA. A new Flatcar or Fedora CoreOS makes no backups until you also run %s there.", cloudconfig.ScriptFile)
 		}

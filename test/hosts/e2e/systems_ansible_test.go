@@ -25,6 +25,9 @@ func TestSystemsAnsible(t *testing.T) {
 	o := newOwnMachines(t, distros.Debian, ansible)
 	o.edits = []string{"--ssh-key", o.offerEtcd() + " " + o.offerAgent() + " --ssh-key"}
 	o.addEmptyMachines()
+	for _, m := range o.all {
+		m.run("chown core /home/core") // Ansible copies the script there
+	}
 	play, err := documented(page, "- hosts: etcd")
 	o.must(err)
 	o.must(o.computer.WriteFile("/root/etcd.yaml", regexp.MustCompile(`(?m)^    `).ReplaceAll([]byte(play), nil), 0o644))
