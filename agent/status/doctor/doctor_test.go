@@ -48,6 +48,7 @@ func TestExamine(t *testing.T) {
 		{"the log is late while this node's agent is down", warning(problem.LogLate.Name, ""), map[string]bool{problem.LogLate.Name: fail}},
 		{"only the agent knows about its uploads", Facts{AgentResponds: true, AgentWarnings: []model.Warning{{Name: problem.LogLate.Name}, {Name: problem.BackupsLost.Name}}},
 			map[string]bool{problem.LogLate.Name: fail, problem.BackupsLost.Name: warn}},
+		{"only the agent knows for how long the settings have differed", Facts{AgentWarnings: []model.Warning{{Name: problem.SettingsDiffer.Name}}}, map[string]bool{problem.SettingsDiffer.Name: warn}},
 		{"missing permission", Facts{Denied: []string{"ec2:DescribeInstances"}}, map[string]bool{WarnMissingPermission: fail}},
 		{"wrong clock", Facts{ClockOffset: -time.Minute}, map[string]bool{WarnClockWrong: warn}},
 		{"slow disk", Facts{Disk: time.Second}, map[string]bool{WarnDiskSlow: warn}},
