@@ -68,6 +68,9 @@ func (c Jobs) discovered(port int) string {
 		c.search(port, groupTag, groups...) + c.search(port, model.NameTagKey, c.Name)
 }
 
+// onlyRunning leaves out a stopped instance, such as one of a warm pool. It keeps its address, and would be down for ever.
+const onlyRunning = `{name: "instance-state-name", values: ["running"]}`
+
 // withoutWildcards escapes a value for a filter of EC2.
 var withoutWildcards = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`)
 
@@ -76,5 +79,5 @@ func (c Jobs) search(port int, tag string, values ...string) string {
 	for _, v := range values {
 		quoted = append(quoted, strconv.Quote(withoutWildcards.Replace(v)))
 	}
-	return fmt.Sprintf("  - region: %q\n    port: %d\n    filters: [{name: %q, values: [%s]}]\n", c.Region, port, "tag:"+tag, strings.Join(quoted, ", "))
+	return fmt.Sprintf("  - region: %q\n    port: %d\n    filters: [{name: %q, values: [%s]}, %s]\n", c.Region, port, "tag:"+tag, strings.Join(quoted, ", "), onlyRunning)
 }
