@@ -73,6 +73,7 @@ var (
 
 	VoterWithoutLeader = situation("VoterWithoutLeader", "VotersUnhealthy", memberDown, "{node} has an etcd without a leader", UnknownCause)
 
+	NotAsked       = situation("NotAsked", "HealthUnknown", stateUnknown, "{this node} has not checked all voters yet", refrain("the agent checks the voters"))
 	CannotCheck    = situation("CannotCheck", "VotersUnhealthy", stateUnknown, "{this node} cannot check the members of etcd", checkThisNode)
 	QuorumUnproven = situation("QuorumUnproven", "VotersUnhealthy", stateUnknown, "too few voters are healthy, so etcd is probably down: {text}",
 		refrain("the agent checks the voters again"))

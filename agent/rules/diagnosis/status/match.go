@@ -75,6 +75,9 @@ func newAdviser(p *know.Pass, verdicts map[model.Concern]model.Verdict) *adviser
 	trackMinority(p, *c)
 	a.capacity, a.full, a.unstable = capacity(p), fullMember(p), advice.UnstableVoters(p)
 	c.state, c.mayFail = model.StateOf(c.voters, c.serving, a.capacity.Desired)
+	if awaitsFirstProbe(a) {
+		*c = c.unknown()
+	}
 	a.downgrade, _ = p.Downgrade()
 	return a
 }

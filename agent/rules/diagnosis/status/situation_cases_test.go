@@ -367,6 +367,10 @@ var situationCases = map[string]struct {
 		s.Lasts(time.Minute)
 	}},
 
+	"NotAsked": {"^unknown: this node has not checked all voters yet$", "the agent checks the voters", func(s *rulestest.Scene) {
+		delete(s.View.Health, 3)
+		delete(s.View.Peers, "i-3")
+	}},
 	"CannotCheck": {"^unknown: this node cannot check", "quorumd doctor", func(s *rulestest.Scene) { s.Stuck(know.Inconclusive, know.Serving, know.Serving) }},
 	"QuorumUnproven": {"^unknown.*probably down", "the agent checks the voters again", func(s *rulestest.Scene) {
 		s.View.Now = rulestest.T0.Add(time.Second)

@@ -135,6 +135,9 @@ var situations = []Situation{
 	{problem.FullOfLiveData, fullAnd(model.SpaceStillFull), liveDataCause, deleteKeys},
 	{problem.NoLongerFull, isFull, oldAlarmCause, awaitEndOfFull},
 
+	// The agent has just started.
+	{problem.NotAsked, awaitsFirstProbe, notAskedCause, awaitFirstProbe},
+
 	// No voter serves this node.
 	{problem.CutOff, both(noneServes, servesOtherNode), cutOffCause, checkThisNode},
 	{problem.AllVotersLost, both(noneServes, allVotersAreLost), allLostCause, allLostStep},
