@@ -18,15 +18,21 @@ import (
 // startsWithin is more than an agent needs to start, or to start its member.
 const startsWithin = time.Minute
 
+// NotBegun is an error of [Restore.ExcludeAgent] from before its first change. The status shows no step after it.
+type NotBegun struct{ Err error }
+
+func (e NotBegun) Error() string { return e.Err.Error() }
+func (e NotBegun) Unwrap() error { return e.Err }
+
 // ExcludeAgent stops the agent, and keeps it from changing this node. etcd keeps running. The function undo takes
 // that back, also after ctx has ended.
 func (r *Restore) ExcludeAgent(ctx context.Context, report func(string)) (undo func() error, err error) {
 	agent, err := r.conn.State(ctx, units.AgentUnit)
 	if err != nil {
-		return nil, err
+		return nil, NotBegun{err}
 	}
 	if err := r.hold(); err != nil {
-		return nil, err
+		return nil, NotBegun{err}
 	}
 	if r.Managed {
 		report("stopping " + units.AgentUnit)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"syscall"
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/restore"
@@ -17,9 +18,20 @@ func restoreStep(a *cli.App, cfg config.Config, r *restore.Restore, ask func(con
 	return cli.NodeChange{StateDir: cfg.StateDir, Check: r.Check, Ask: ask,
 		ExcludeAgent: func(ctx context.Context) (func() error, error) {
 			undo, err := r.ExcludeAgent(ctx, a.Step)
-			return undo, unfinished(ctx, err)
+			return undo, failedExclusion(ctx, err, cfg.StateDir)
 		},
 		Act: func(ctx context.Context) error { return unfinished(ctx, act(ctx, a.Step)) }}
+}
+
+// failedExclusion is like unfinished, for the first part of a step, which can fail before it has changed anything.
+func failedExclusion(ctx context.Context, err error, stateDir string) error {
+	switch {
+	case !errors.As(err, new(restore.NotBegun)):
+		return unfinished(ctx, err)
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		return fmt.Errorf("nothing was changed: %w; free some space on the disk of %s, and repeat the command", err, stateDir)
+	}
+	return fmt.Errorf("nothing was changed: %w; correct that, and repeat the command", err)
 }
 
 // unfinished says how to continue after a step has ended halfway. The error can be nil.
