@@ -26,7 +26,7 @@ const (
 	kubeadmPrepare  = "quorumd kubeadm prepare --dir restore "
 	kubeadmStop     = "mkdir -p stopped; mv manifests/* stopped/ || true"
 	kubeadmStopped  = "quorumd kubeadm wait stopped"
-	kubeadmRestore  = "quorumd kubeadm restore --dir restore"
+	kubeadmRestore  = "quorumd kubeadm restore --yes --dir restore"
 	kubeadmCancel   = "quorumd kubeadm restore --cancel"
 	kubeadmStart    = "mv stopped/* manifests/"
 	kubeadmStarted  = "quorumd kubeadm wait started"

@@ -148,6 +148,7 @@ func (w *kubeadmWorld) killTerminals() {
 // begin types a line into a new terminal.
 func (w *kubeadmWorld) begin(text string) *kubeadmTerminal {
 	c := &kubeadmTerminal{text: text, cmd: exec.Command("bash", "-c", text), lines: make(chan string, 1000)}
+	c.cmd.Stdin = strings.NewReader("yes\n") // for an advised command
 	c.cmd.Dir, c.cmd.Env = w.dir, append(frugal.Env("PATH="+os.Getenv("PATH")), w.env...)
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	out, err := c.cmd.StdoutPipe()

@@ -33,6 +33,8 @@ type stagedAgent struct {
 	// requests counts the requests for a change. afterFirst runs before the first one is answered.
 	requests   int
 	afterFirst func(*stagedAgent)
+	// refusal is the answer to each request, unless it is empty.
+	refusal string
 }
 
 func newStagedAgent(t *testing.T) *stagedAgent {
@@ -95,7 +97,9 @@ func (g *stagedAgent) readLocks(context.Context) ([]model.Lock, error) {
 }
 
 func (g *stagedAgent) submit(context.Context, model.Request) (model.AnswerRequest, error) {
-	g.receive()
+	if g.receive(); g.refusal != "" {
+		return model.AnswerRequest{Reason: model.RequestRefused, Answer: g.refusal}, nil
+	}
 	if g.etcdAway--; g.etcdAway >= 0 {
 		return model.AnswerRequest{Reason: model.MembersUnavailable}, nil
 	}

@@ -36,6 +36,13 @@ func (n Node) loadPhase() (record.Restore, error) {
 	return n.orInferred(saved, 0), err
 }
 
+// HasBegun reports whether this node has begun or finished the restore of a plan.
+func (n Node) HasBegun(p Plan) bool {
+	saved, _ := n.state.LoadRestore() // after an error, no restore counts as begun
+	cluster, err := p.Cluster()
+	return err == nil && saved.Phase != "" && saved.Cluster == cluster
+}
+
 // orInferred returns the saved restore, or else that of [restore.InferPhase].
 func (n Node) orInferred(saved record.Restore, prepared model.ClusterID) record.Restore {
 	if saved.Phase != "" {

@@ -33,6 +33,8 @@ type UI struct {
 	Terminal bool
 	// colour is set if Out supports colours.
 	colour bool
+	// outcome is set between BeginOutcome and EndOutcome.
+	outcome *outcome
 }
 
 func NewUI(in io.Reader, out, err io.Writer, environ []string) *UI {

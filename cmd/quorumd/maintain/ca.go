@@ -80,6 +80,7 @@ func replaceCA(ctx context.Context, a *cli.App, place caPlace) error {
 	}
 	a.UI.Say("Created a new CA, which expires on %s. The old one is kept in %s.", edit.CA.NotAfter.UTC().Format(cli.ExpiryFormat), cli.Clean(edit.Archive))
 	a.UI.Say("The id of the new CA is %s.", edit.ID())
+	a.UI.Record("ca", edit.ID())
 	if !edit.Unfinished.IsZero() {
 		a.UI.Say("The replacement of %s was not complete. Its CA now counts as old, too, and so does each certificate from it.", edit.Unfinished.UTC().Format(cli.ExpiryFormat))
 	}

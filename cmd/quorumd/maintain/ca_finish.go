@@ -109,6 +109,8 @@ func completeFinish(ctx context.Context, a *cli.App, agent *control.Client, revo
 	} else {
 		a.UI.Say("Run this on your own computer, with the flags of 'quorumd ca replace':")
 	}
+	a.UI.Record("ca", ca.ID)
+	a.UI.Record("code", ca.Code)
 	_, err = fmt.Fprintln(a.UI.Out, "quorumd ca forget", ca.Code)
 	return err
 }

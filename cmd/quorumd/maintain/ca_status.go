@@ -23,11 +23,15 @@ connections to all members, and sees there which certificates they present, and 
 		Args:    cobra.NoArgs,
 	}
 	cli.SocketFlag(cmd, &socket)
+	output := cli.OutputFlag(cmd, "text", "json")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		path := a.ControlPath(socket)
 		ca, err := control.NewClient(path).CA(cmd.Context())
 		if err != nil {
 			return cli.ExplainUnreachable(path, err)
+		}
+		if output.Value == "json" {
+			return a.UI.JSON(ca)
 		}
 		return printCA(a, ca)
 	}

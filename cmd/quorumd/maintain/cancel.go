@@ -43,10 +43,10 @@ func withdraw(ctx context.Context, a *cli.App, agent *control.Client) error {
 		return err
 	}
 	for _, id := range w.Restarts {
-		fmt.Fprintf(a.UI.Out, "%s: the restart is withdrawn\n", cli.Clean(string(id)))
+		a.UI.MemberResult(string(id), "the restart is withdrawn")
 	}
 	for _, id := range w.Defrags {
-		fmt.Fprintf(a.UI.Out, "%s: the defragmentation is withdrawn\n", cli.Clean(string(id)))
+		a.UI.MemberResult(string(id), "the defragmentation is withdrawn")
 	}
 	var lock peer.Lock
 	if err == nil {

@@ -90,7 +90,7 @@ func followDefrags(ctx context.Context, a *cli.App, agent *control.Client, left 
 			case result != defragDone:
 				failed++
 			}
-			fmt.Fprintf(u.Out, "%s: %s\n", cli.Clean(string(id)), cli.Clean(result))
+			u.MemberResult(string(id), result)
 			if result == defragDone {
 				sayIfOnline(ctx, a, status, string(id))
 			}

@@ -112,10 +112,10 @@ func (f *fullProgress) print(m model.MemberSpace) {
 	case m.State == model.SpaceUnknown:
 		f.u.Say("Waiting for %s, where %s.", cli.Clean(m.Name), cli.Clean(m.Detail))
 	case m.State == model.SpaceFailed:
-		fmt.Fprintf(f.u.Out, "%s: %s\n", cli.Clean(m.Name), cli.Clean(m.Detail))
+		f.u.MemberResult(m.Name, m.Detail)
 	case m.State == model.SpaceEnough && !m.Defragmented && !known:
-		fmt.Fprintf(f.u.Out, "%s: not needed, because its database is not full\n", cli.Clean(m.Name))
+		f.u.MemberResult(m.Name, "not needed, because its database is not full")
 	case m.State == model.SpaceEnough, m.State == model.SpaceStillFull:
-		fmt.Fprintf(f.u.Out, "%s: %s\n", cli.Clean(m.Name), defragDone)
+		f.u.MemberResult(m.Name, defragDone)
 	}
 }

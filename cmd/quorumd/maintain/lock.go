@@ -273,6 +273,7 @@ func showSlots(ctx context.Context, a *cli.App, path string) error {
 	if s.Lock == nil {
 		return errors.New("the agent has not read the lock yet: " + cli.OrUnknown(s.Fact(peer.FactLock).Error))
 	}
+	a.UI.Record("slots", s.Lock.Slots)
 	_, err = fmt.Fprintln(a.UI.Out, s.Lock.Slots)
 	return err
 }

@@ -93,6 +93,7 @@ func followRestarts(ctx context.Context, a *cli.App, agent *control.Client, requ
 		a.UI.Say("An earlier restart is still under way, so this command joins it.")
 	}
 	a.UI.Say("The agents restart one member at a time. They continue if you interrupt this command.")
+	a.UI.RecordChange(false) // until a member has restarted
 	progress := restartProgress{waitPrinter: waitPrinter{App: a}, left: request.Instances}
 	if len(progress.left) == 0 {
 		return nil
@@ -171,7 +172,8 @@ func (p *restartProgress) update(ctx context.Context, status peer.Status, lock p
 			}
 			continue
 		}
-		fmt.Fprintf(p.UI.Out, "%s: %s\n", cli.Clean(string(id)), result)
+		p.UI.MemberResult(string(id), result)
+		p.UI.RecordChange(states[id] == model.RequestRestarted)
 		p.left = slices.DeleteFunc(p.left, func(o model.InstanceID) bool { return o == id })
 	}
 	return nil

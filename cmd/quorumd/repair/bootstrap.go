@@ -22,7 +22,8 @@ func BootstrapCommand(a *cli.App) *cobra.Command {
 		Short: "Start a new, empty cluster on your own machines, or on AWS after the old one is lost",
 		Long: `On your own machines, no cluster starts on its own. Run 'quorumd bootstrap --fresh' once, on
 any node of the list. The agents of all nodes must respond and have the same list, and no node
-may have etcd data.
+may have etcd data. If this node's cluster already serves, the command changes nothing, says so,
+and succeeds. With --discard, it then fails, because the data stays.
 
 On AWS, the first cluster needs no command. If all members of the group's cluster are missing,
 new nodes wait with the reason ClusterMissing. They do not form a new cluster, because the old
@@ -82,7 +83,14 @@ func freshStart(ctx context.Context, a *cli.App, path string, discard, yes bool)
 		},
 		Act: func(ctx context.Context) error {
 			a.UI.Say("Sending the request to the agent. This can take a minute.")
-			return a.Submit(ctx, path, control.Request{Kind: string(model.FreshStart), Discard: discard})
+			err := a.Submit(ctx, path, control.Request{Kind: string(model.FreshStart), Discard: discard})
+			if errors.Is(err, model.ErrRefused) && !discard {
+				return unlessDone(ctx, a.UI, control.NewClient(path), err)
+			}
+			if err == nil {
+				a.UI.RecordChange(true)
+			}
+			return err
 		},
 	})
 }

@@ -20,7 +20,7 @@ func kubeadmRestoreCommand(a *cli.App) *cobra.Command {
 		Use:   "restore",
 		Short: "Replace the data of this node's stopped etcd with the prepared data",
 		Long: `Replace the data of this node's etcd with that of 'quorumd kubeadm prepare'. Run the command on
-each node, after you have stopped the control plane on all of them.
+each node, after you have stopped the control plane on all of them. It asks before it begins.
 
 The command refuses while etcd or kube-apiserver runs on this node, while the kubelet has their
 manifests, and while the old cluster responds on another node. Nothing is deleted. The old data
@@ -34,6 +34,7 @@ controllers read everything again.`,
 	}
 	flags := addControlPlaneFlags(cmd)
 	cancel := cmd.Flags().Bool("cancel", false, "give up an interrupted restore that has not changed this node's data")
+	yes := cmd.Flags().Bool("yes", false, "do not ask for confirmation")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		node, cfg, err := a.ControlPlaneNode(flags)
 		if err != nil {
@@ -54,6 +55,13 @@ controllers read everything again.`,
 			Check: func(ctx context.Context) ([]string, error) {
 				return nil, cmp.Or(restore.CheckDataInReach(cfg.StateDir), node.CheckRestore(ctx, p))
 			},
+			Ask: func(ctx context.Context) error {
+				if *yes || node.HasBegun(p) {
+					return nil
+				}
+				a.UI.Say("If you continue, the data in %s moves to an archive, and the data of revision %d replaces it (prepared on %s).", cli.Clean(node.DataDir), p.DataRevision, p.PreparedAt())
+				return a.UI.Confirm(ctx, false)
+			},
 			Act: func(ctx context.Context) error { return restorePlan(ctx, a, node, p) }})
 		if err != nil && cmd.Context().Err() != nil {
 			return errors.New("the restore was interrupted, and no data is lost: keep the control plane stopped, and repeat this command")
@@ -71,7 +79,7 @@ func restorePlan(ctx context.Context, a *cli.App, node controlplane.Node, p cont
 	if err != nil {
 		return err
 	}
-	if r.Already {
+	if a.UI.RecordChange(!r.Already); r.Already {
 		a.UI.Say("Nothing was changed, because this node has already taken this step.")
 	}
 	_, err = fmt.Fprintf(a.UI.Out, "%s has the data of revision %d, as the new cluster %s.\n", cli.Clean(node.DataDir), p.DataRevision, r.Cluster)

@@ -16,6 +16,7 @@ import (
 
 func RejoinCommand(a *cli.App) *cobra.Command {
 	var socket string
+	var yes bool
 	cmd := &cobra.Command{
 		Use:   "rejoin",
 		Short: "Replace this node's bad member with a new one, while the cluster works",
@@ -26,29 +27,39 @@ and joins as a new member that gets the leader's data. Nothing is deleted.
 The agent refuses if the other voters would have no quorum, or if the cluster needs this
 node's copy because the data of another voter differs.
 
-The command waits until the new member is a healthy voter. If you interrupt it, the agent
-continues. A request that has not begun ends after lifecycle.lock_timeout, or when the agent
-restarts.`,
+The command asks first, and waits until the new member is a healthy voter. If you interrupt
+it, the agent continues. A request that has not begun ends after lifecycle.lock_timeout, or
+when the agent restarts.`,
 		Example: `  quorumd verify    # shows whose data is wrong
   quorumd rejoin    # on that node`,
 		Args: cobra.NoArgs,
 	}
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	cli.SocketFlag(cmd, &socket)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		path := a.ControlPath(socket)
-		return a.RequestChange(cmd.Context(), func(ctx context.Context) error {
-			return cli.ExplainUnreachable(path, printRejoin(ctx, a.UI, control.NewClient(path)))
-		})
+		return cli.ExplainUnreachable(path, rejoin(cmd.Context(), a, control.NewClient(path), yes))
 	}
 	return cmd
 }
 
+func rejoin(ctx context.Context, a *cli.App, agent *control.Client, yes bool) error {
+	var before peer.Status
+	return a.AskAndRequest(ctx, yes, cli.NodeChange{
+		Check: func(ctx context.Context) (_ []string, err error) {
+			before, err = cli.AgentWait{}.UntilStatus(ctx, agent, func(peer.Status) error { return nil })
+			return []string{"this node has member " + before.Record.Member.String()}, err
+		},
+		Ask: func(ctx context.Context) error {
+			a.UI.Say("If you continue, the agent removes the member of %s, archives its data, and joins again with the data of the leader.", cli.OrUnknown(before.Instance))
+			return a.UI.Confirm(ctx, yes)
+		},
+		Act: func(ctx context.Context) error { return printRejoin(ctx, a.UI, agent, before.Record.Member) },
+	})
+}
+
 // printRejoin requests the replacement of this node's member, and prints each step until it is complete.
-func printRejoin(ctx context.Context, u *cli.UI, agent *control.Client) error {
-	before, err := cli.AgentWait{}.UntilStatus(ctx, agent, func(peer.Status) error { return nil })
-	if err != nil {
-		return err
-	}
+func printRejoin(ctx context.Context, u *cli.UI, agent *control.Client, old model.MemberID) error {
 	answer, err := agent.Submit(ctx, control.Request{Kind: string(model.RequestRejoin)})
 	if err != nil {
 		return err
@@ -56,7 +67,7 @@ func printRejoin(ctx context.Context, u *cli.UI, agent *control.Client) error {
 	u.Say("Accepted: %s. The agent continues if you interrupt this command.", cli.Clean(answer))
 	var printed peer.Verdict
 	s, err := cli.FollowStatus(ctx, agent, func(s peer.Status) error {
-		step, err := rejoinStep(s, before.Record.Member)
+		step, err := rejoinStep(s, old)
 		if errors.As(err, new(cli.NotYet)) && step.Reason != printed.Reason && !isMomentary(step.Reason) {
 			printed = step
 			u.Say("%s", cli.Clean(strings.TrimSuffix(step.Reason+": "+step.Detail, ": ")))

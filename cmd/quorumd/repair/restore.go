@@ -91,6 +91,9 @@ members yourself with the commands that it prints.`,
 		if err := checkLeaseFlags(o); err != nil {
 			return err
 		}
+		if output.Value == "json" && (stop || cancelStop || join) {
+			a.UI.BeginOutcome()
+		}
 		ctx, cancel := context.WithTimeoutCause(cmd.Context(), timeout, fmt.Errorf("timed out after %s: to allow more time, use --timeout", timeout))
 		defer cancel()
 		if stop || cancelStop {

@@ -21,7 +21,7 @@ func stopOrCancel(ctx context.Context, a *cli.App, cmd *cobra.Command, args []st
 		own = "stop"
 	}
 	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if !slices.Contains([]string{own, "yes", "timeout", "config"}, f.Name) {
+		if !slices.Contains([]string{own, "yes", "timeout", "config", "output"}, f.Name) {
 			args = append(args, "--"+f.Name)
 		}
 	})

@@ -3,6 +3,7 @@
 package root
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -40,6 +41,7 @@ func Run(ctx context.Context, a *cli.App) int {
 	if err != nil && !a.Parsed {
 		err = cli.UsageError{Err: err}
 	}
+	err = cmp.Or(err, u.EndOutcome(err))
 	code := cli.ExitCode(err)
 	if errors.As(err, new(cli.StateError)) {
 		return code
@@ -58,6 +60,7 @@ func Run(ctx context.Context, a *cli.App) int {
 
 // Command returns the command quorumd, with all commands below it.
 func Command(a *cli.App) *cobra.Command {
+	formats := outcomeFormats{}
 	root := &cobra.Command{
 		Use:   "quorumd",
 		Short: "Run etcd safely on AWS, on your own machines, or next to kubeadm",
@@ -94,6 +97,7 @@ Exit codes:
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			a.Parsed = true
+			formats.begin(a.UI, cmd)
 			if err := checkSystem(a, cmd); err != nil {
 				return err
 			}
@@ -104,6 +108,7 @@ Exit codes:
 		"configuration file (default $"+config.EnvConfig+", else "+config.DefaultPath+")")
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	addCommands(a, root)
+	formats.add(root)
 	root.SetFlagErrorFunc(suggestFlag)
 	cli.UnifyFlags(root)
 	return root

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -110,6 +111,7 @@ func InitCommand(a *cli.App) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		d.Name, d.Format, d.System = args[0], cloudconfig.Format(format.Value), cloudconfig.System(system.Value)
 		flags.Visit(func(f *pflag.Flag) { o.Changed = append(o.Changed, f.Name) })
+		o.Changed = slices.DeleteFunc(o.Changed, func(flag string) bool { return flag == "output" }) // it is no setting
 		o.Dir = filepath.Clean(cmp.Or(o.Dir, d.Name))
 		return runInit(cmd.Context(), a, o)
 	}

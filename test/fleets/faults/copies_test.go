@@ -75,7 +75,7 @@ func disputedTakeover(w *world, localStores bool) error {
 		return fmt.Errorf("quorumd verify asks to save a copy again:\n%s", out)
 	}
 	w.ExpectNewMember(lacking.ID)
-	get(w.command(lacking, "rejoin"))
+	get(w.command(lacking, "rejoin", "--yes"))
 	must(errors.Join(w.awaitRepair(lacking), w.checkWrites()))
 	w.startWriter()
 	for _, h := range w.Hosts() {

@@ -211,7 +211,7 @@ func (w *world) rejoinAsAdvised(h *processhosts.Host) error {
 		must(w.awaitAdvice(other, `the data of `+h.ID+` differs from that of the majority\n.*Run on `+h.ID+`: quorumd rejoin`))
 	}
 	w.ExpectNewMember(h.ID)
-	get(w.command(h, "rejoin"))
+	get(w.command(h, "rejoin", "--yes"))
 	return w.awaitRepair(h)
 }
 
@@ -236,7 +236,7 @@ func wrongLeaderStays(w *world) error {
 	}
 	others := slices.DeleteFunc(w.Hosts(), func(h *processhosts.Host) bool { return h == leader })
 	must(errors.Join(w.hasValue(rightValue, others...), w.hasValue(wrongValue, leader)))
-	if out := w.exits(4, others[0], "rejoin"); !strings.Contains(out, "the cluster needs this node's copy") {
+	if out := w.exits(4, others[0], "rejoin", "--yes"); !strings.Contains(out, "the cluster needs this node's copy") {
 		return fmt.Errorf("quorumd rejoin on a node with the right data does not say why it refuses:\n%s", out)
 	}
 	return w.rejoinAsAdvised(leader)
@@ -296,7 +296,7 @@ func (w *world) rejoinBoth(wrong ...*processhosts.Host) error {
 	for _, h := range wrong {
 		w.ExpectNewMember(h.ID)
 		go func() {
-			_, err := w.command(h, "rejoin")
+			_, err := w.command(h, "rejoin", "--yes")
 			ended <- err
 		}()
 	}
@@ -322,7 +322,7 @@ func scaleInKeepsCopy(w *world) error {
 	}))
 	must(w.awaitAdvice(wrong, `Run on `+wrong.ID+`: quorumd rejoin`))
 	w.ExpectNewMember(wrong.ID)
-	get(w.command(wrong, "rejoin"))
+	get(w.command(wrong, "rejoin", "--yes"))
 	must(w.Scale(3))
 	return w.awaitRepair(wrong)
 }
@@ -347,7 +347,7 @@ func damagedLog(text string) func(*world) error {
 		must(w.awaitAdvice(h, advice))
 		w.ExpectNewMember(h.ID)
 		must(w.await("quorumd rejoin", func() error { // it rightly refuses while a busy voter misses a probe
-			_, err := w.command(h, "rejoin")
+			_, err := w.command(h, "rejoin", "--yes")
 			return err
 		}))
 		return w.awaitRepair(h)

@@ -170,7 +170,7 @@ func (f *Fleet) rejoinReadOnly(ctx context.Context, h *systemdlab.Host) {
 	}
 	remount("ro")
 	const cause = "the agent cannot write to /var/lib/etcd (read-only file system)"
-	if out := f.exec(ctx, h, "sh", "-c", "timeout 30 /opt/bin/quorumd rejoin 2>&1; echo exit code $?"); !strings.Contains(out, cause) || !strings.HasSuffix(out, "exit code 4") {
+	if out := f.exec(ctx, h, "sh", "-c", "timeout 30 /opt/bin/quorumd rejoin --yes 2>&1; echo exit code $?"); !strings.Contains(out, cause) || !strings.HasSuffix(out, "exit code 4") {
 		f.t.Errorf("quorumd rejoin printed %q, want a refusal because %s", out, cause)
 	}
 	remount("rw")

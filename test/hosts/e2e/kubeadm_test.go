@@ -56,7 +56,7 @@ func (c controlPlane) refuse() {
 		c.all[0].refuses("quorumd "+command, "these are the kubelet and kubeadm")
 	}
 	// With another file, only the agent knows that etcd has an owner.
-	for _, command := range []string{"restart --all", "rejoin"} {
+	for _, command := range []string{"restart --all", "rejoin --yes"} {
 		c.all[0].refuses("quorumd --config /dev/null "+command, "etcd.unit")
 	}
 }

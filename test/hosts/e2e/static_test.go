@@ -37,7 +37,8 @@ func TestStatic(t *testing.T) {
 	if after := s.etcdRuns(); after != before {
 		t.Errorf("the installation has restarted etcd: its runs were %s, and are %s", before, after)
 	}
-	a.refuses("quorumd bootstrap --fresh --yes", "a member of cluster")
+	a.run("quorumd bootstrap --fresh --yes | grep '^Nothing was changed'")
+	a.refuses("quorumd bootstrap --fresh --discard --yes", "a member of cluster")
 	a.refuses("quorumd recover --yes", "quorumd restore --join")
 
 	t.Log("no node reboots while the lists differ; then all reboot, one at a time")

@@ -96,7 +96,7 @@ func TestStaticOwnURLs(t *testing.T) {
 
 	t.Log("doctor and rejoin name the obstacle until the operator has followed the manual")
 	c.run("quorumd doctor | grep '^warn *CannotJoin .*could not join again.*ETCD_INITIAL_CLUSTER.*/etc/default/etcd:2'")
-	c.refuses("quorumd rejoin", "delete this setting from /etc/default/etcd")
+	c.refuses("quorumd rejoin --yes", "delete this setting from /etc/default/etcd")
 	s.installGuard()
 	for _, m := range s.all {
 		if out := m.run("quorumd doctor"); strings.Contains(out, "CannotJoin") {
@@ -127,7 +127,7 @@ func TestStaticOwnURLs(t *testing.T) {
 	t.Log("a node joins again for the second time")
 	old, rest = memberOf(a, "m2")
 	c.run("systemctl restart quorumd")
-	c.await("quorumd rejoin")
+	c.await("quorumd rejoin --yes")
 	s.awaitSuccessor(a, old, rest)
 	c.run("etcdctl get kept | grep yes")
 }

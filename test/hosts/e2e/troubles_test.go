@@ -82,7 +82,7 @@ func (s staticStep) whileStopped(script string) {
 func (s staticStep) readOnlyDisk() {
 	s.whileStopped("mount -o remount,ro /srv/etcd")
 	s.allSay(`^etcd AT RISK.*: the disk of etcd2 is read-only\ndo: .*repair its file system`)
-	s.c.refuses("quorumd rejoin", "read-only file system")
+	s.c.refuses("quorumd rejoin --yes", "read-only file system")
 	s.whileStopped("mount -o remount,rw /srv/etcd")
 }
 
