@@ -16,7 +16,7 @@ func holdCommandLock(t *testing.T, stateDir string) {
 // TestRequestsYield begins a restore while a command waits for the agent, and then repeats the command.
 func TestRequestsYield(t *testing.T) {
 	t.Parallel()
-	for command, code := range map[string]int{"bootstrap --fresh --yes": cli.ExitOK, "force-election --yes": cli.ExitOK, "ca finish --yes": cli.ExitOK, "recover --yes": cli.ExitOK,
+	for command, code := range map[string]int{"bootstrap --fresh --discard --yes": cli.ExitOK, "force-election --yes": cli.ExitOK, "ca finish --yes": cli.ExitOK, "recover --yes": cli.ExitOK,
 		"remove c": cli.ExitOK, "defrag": cli.ExitOK, "defrag --all": cli.ExitOK, "reboot --reason work": cli.ExitOK, "rejoin --yes": cli.ExitFailed, "restart": cli.ExitFailed} {
 		g := newStagedAgent(t)
 		g.change(func(*stagedAgent) { g.afterFirst = func(*stagedAgent) { holdCommandLock(t, g.dir) } })

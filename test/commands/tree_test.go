@@ -72,7 +72,7 @@ func TestEachReplacementTakesYes(t *testing.T) {
 
 func TestNoRequestWithoutYes(t *testing.T) {
 	t.Parallel()
-	for _, command := range []string{"rejoin", "bootstrap --fresh", "force-election", "ca finish"} {
+	for _, command := range []string{"rejoin", "bootstrap --fresh --discard", "force-election", "ca finish"} {
 		g := newStagedAgent(t)
 		g.expect(t, strings.NewReader(""), command, cli.ExitFailed, "not confirmed, nothing was changed")
 		g.wantRequests(t, 0)
@@ -100,7 +100,8 @@ func TestOutcomes(t *testing.T) {
 		{"defrag --all", nil, cli.ExitOK, `{"members": [{"instance": "a", "result": "done"}]}`},
 		{"remove c", nil, cli.ExitOK, `{"ok": true, "error": null}`},
 		{"remove c", func(g *stagedAgent) { g.etcdAway = math.MaxInt }, cli.ExitRefused, `{"ok": false, "reason": "MembersUnavailable"}`},
-		{"bootstrap --fresh --yes", nil, cli.ExitOK, `{"changed": true, "result": ["accepted"]}`},
+		{"bootstrap --fresh --yes", nil, cli.ExitOK, `{"ok": true, "changed": false}`},
+		{"bootstrap --fresh --discard --yes", nil, cli.ExitOK, `{"changed": true, "result": ["accepted"]}`},
 		{"ca status", nil, cli.ExitOK, `{"id": "one", "accepts_old": true}`},
 		{"ca finish --yes", nil, cli.ExitOK, `{"ca": "one", "code": "code"}`},
 		{"health", nil, cli.ExitOK, `{"state": "ok"}`},
@@ -132,7 +133,7 @@ func TestOutcomes(t *testing.T) {
 // TestBootstrapCanBeRepeated has an agent that refuses each new cluster.
 func TestBootstrapCanBeRepeated(t *testing.T) {
 	t.Parallel()
-	const done, refused = "Nothing was changed, because cluster c1 already runs", "refused: it has data"
+	const done, refused = "Nothing was changed, because cluster c1 already runs", "RequestRefused: it has data"
 	for name, c := range map[string]struct {
 		flags   string
 		arrange func(*stagedAgent)

@@ -65,7 +65,11 @@ your own machines, run 'quorumd restore FILE'.`,
 // freshStart shows what the agent knows about the old cluster, asks for confirmation, and requests
 // a new cluster.
 func freshStart(ctx context.Context, a *cli.App, path string, discard, yes bool) error {
-	var s peer.Status
+	agent := control.NewClient(path)
+	s, err := agent.Status(ctx) // Check reports an error
+	if err == nil && !discard && hasServingCluster(ctx, agent, s) {
+		return sayDone(a.UI, s)
+	}
 	return a.AskAndRequest(ctx, yes, cli.NodeChange{
 		Check: func(ctx context.Context) (_ []string, err error) {
 			if s, err = cli.LocalStatus(ctx, path); err != nil && !errors.Is(err, peer.ErrStalled) {
@@ -85,7 +89,7 @@ func freshStart(ctx context.Context, a *cli.App, path string, discard, yes bool)
 			a.UI.Say("Sending the request to the agent. This can take a minute.")
 			err := a.Submit(ctx, path, control.Request{Kind: string(model.FreshStart), Discard: discard})
 			if errors.Is(err, model.ErrRefused) && !discard {
-				return unlessDone(ctx, a.UI, control.NewClient(path), err)
+				return unlessDone(ctx, a.UI, agent, err)
 			}
 			if err == nil {
 				a.UI.RecordChange(true)
