@@ -22,7 +22,8 @@ func BootstrapCommand(a *cli.App) *cobra.Command {
 		Short: "Start a new, empty cluster on your own machines, or on AWS after the old one is lost",
 		Long: `On your own machines, no cluster starts on its own. Run 'quorumd bootstrap --fresh' once, on
 any node of the list. The agents of all nodes must respond and have the same list, and no node
-may have etcd data.
+may have etcd data. If this node's cluster already serves, the command changes nothing, says so,
+and succeeds. With --discard, it then fails, because the data stays.
 
 On AWS, the first cluster needs no command. If all members of the group's cluster are missing,
 new nodes wait with the reason ClusterMissing. They do not form a new cluster, because the old
@@ -64,7 +65,11 @@ your own machines, run 'quorumd restore FILE'.`,
 // freshStart shows what the agent knows about the old cluster, asks for confirmation, and requests
 // a new cluster.
 func freshStart(ctx context.Context, a *cli.App, path string, discard, yes bool) error {
-	var s peer.Status
+	agent := control.NewClient(path)
+	s, err := agent.Status(ctx) // Check reports an error
+	if err == nil && !discard && hasServingCluster(ctx, agent, s) {
+		return sayDone(a.UI, s)
+	}
 	return a.AskAndRequest(ctx, yes, cli.NodeChange{
 		Check: func(ctx context.Context) (_ []string, err error) {
 			if s, err = cli.LocalStatus(ctx, path); err != nil && !errors.Is(err, peer.ErrStalled) {
@@ -82,7 +87,14 @@ func freshStart(ctx context.Context, a *cli.App, path string, discard, yes bool)
 		},
 		Act: func(ctx context.Context) error {
 			a.UI.Say("Sending the request to the agent. This can take a minute.")
-			return a.Submit(ctx, path, control.Request{Kind: string(model.FreshStart), Discard: discard})
+			err := a.Submit(ctx, path, control.Request{Kind: string(model.FreshStart), Discard: discard})
+			if errors.Is(err, model.ErrRefused) && !discard {
+				return unlessDone(ctx, a.UI, agent, err)
+			}
+			if err == nil {
+				a.UI.RecordChange(true)
+			}
+			return err
 		},
 	})
 }
