@@ -42,10 +42,10 @@ func TestCommandsWait(t *testing.T) {
 		"defrag loses its agent":       {"defrag --all", []stage{ends}, cli.ExitUnreachable, "not running"},
 		"restart continues":            {"restart --all", []stage{restarts, etcdPauses, restarted}, cli.ExitOK, "a: restarted"},
 		"restart loses its request":    {"restart --all", []stage{restarts, noLock}, cli.ExitFailed, "ended without a result"},
-		"rejoin continues":             {"rejoin", []stage{restarts, rejoined}, cli.ExitOK, "healthy voter again"},
-		"rejoin loses its request":     {"rejoin", []stage{restarts}, cli.ExitFailed, "has not removed the member"},
-		"a leaving node loses it":      {"rejoin", []stage{terminating}, cli.ExitFailed, "has not removed the member"},
-		"rejoin finds no members":      {"rejoin", []stage{noMembers}, cli.ExitFailed, "unknown whether the member is removed"},
+		"rejoin continues":             {"rejoin --yes", []stage{restarts, rejoined}, cli.ExitOK, "healthy voter again"},
+		"rejoin loses its request":     {"rejoin --yes", []stage{restarts}, cli.ExitFailed, "has not removed the member"},
+		"a leaving node loses it":      {"rejoin --yes", []stage{terminating}, cli.ExitFailed, "has not removed the member"},
+		"rejoin finds no members":      {"rejoin --yes", []stage{noMembers}, cli.ExitFailed, "unknown whether the member is removed"},
 		"verify loses its request":     {"verify", []stage{restarts}, cli.ExitFailed, "restarted during the comparison"},
 		"ca finish continues":          {"ca finish --yes", []stage{restarts}, cli.ExitOK, "quorumd ca forget code"},
 		"acquire loses its answer":     {"lock acquire --reason work --wait 1m", []stage{restarts, noAnswer}, cli.ExitOK, "accepted"},
@@ -110,4 +110,25 @@ func TestReleaseAfterRestartOfEtcd(t *testing.T) {
 	defer func() { <-ended }()
 	n.await(cli.ExitOK, "cannot read the locks.*connection refused", "lock", "status")
 	n.cluster.StartAll()
+}
+
+func TestHealthWaits(t *testing.T) {
+	t.Parallel()
+	g, none := newStagedAgent(t), &stagedAgent{dir: t.TempDir()}
+	bubble.Test(t, func(t *testing.T) {
+		takes := func(g *stagedAgent, command string, code int, text string, least, most time.Duration) {
+			t.Helper()
+			began := time.Now()
+			if g.expect(t, nil, command, code, text); time.Since(began) < least || time.Since(began) > most {
+				t.Errorf("quorumd %s has taken %s, want %s to %s", command, time.Since(began), least, most)
+			}
+		}
+		takes(g, "health --wait 5m", cli.ExitOK, "etcd OK", 0, 0)
+		g.change(func(*stagedAgent) { g.away = 200 }) // longer than other commands wait for an agent
+		takes(g, "health --wait 5m", cli.ExitOK, "etcd OK", 30*time.Second, 2*time.Minute)
+		g.change(func(*stagedAgent) { g.status.Cluster.State = string(model.ClusterDown) })
+		takes(g, "health", 2, "etcd DOWN", 0, 0)
+		takes(g, "health --wait 10s", 2, "etcd DOWN", 10*time.Second, 11*time.Second)
+		takes(none, "health --wait 10s", 3, "not running", 10*time.Second, 11*time.Second)
+	})
 }
