@@ -109,6 +109,8 @@ func (s Summary) Line() say.Text {
 	}
 	line := say.Phrase("{text}")
 	switch {
+	case s.State.Serves() && s.Voters > 0 && s.Healthy == 0 && s.Cause != "": // each voter is in a dispute, or keeps crashing
+		line = problem.StillServes
 	case s.State == ClusterOK && s.Cause != "", s.Reason == DataDiffers && s.State != ClusterDown: // such a member still votes
 		line = problem.HealthyBut
 	case s.Reason == WarnDataWentBack:

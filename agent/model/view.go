@@ -11,7 +11,9 @@ type View struct {
 	Now time.Time
 	// Started is when this agent process began to observe.
 	Started time.Time
-	Self    Self
+	// Examines is set for quorumd doctor, which observes only once.
+	Examines bool
+	Self     Self
 
 	// Lifecycle is the target lifecycle state from instance metadata.
 	Lifecycle Fact[Target]
@@ -315,6 +317,8 @@ type CAAnswer struct {
 type InFlight struct {
 	Action  Action
 	Started time.Time
+	// Examines is set for quorumd doctor, which observes only once.
+	Examines bool
 }
 
 // LastAction is the action that ended last.
@@ -326,6 +330,8 @@ type LastAction struct {
 // Outcome sums up all attempts of the same action or task since the agent started.
 type Outcome struct {
 	Started, Ended time.Time
+	// Examines is set for quorumd doctor, which observes only once.
+	Examines bool
 	// Succeeded is when the last successful attempt ended, or zero if none succeeded.
 	Succeeded time.Time
 	// Failures counts the failures since the last success.

@@ -143,7 +143,7 @@ func TestRefusalsBeforeLoop(t *testing.T) {
 		{"an invalid configuration", func(n *labNode) { n.edit("self: a", "self: z") }, cli.ExitUnreachable,
 			`the agent is not running: .*\ndo: .*: journalctl -u quorumd\n`},
 		{"a damaged record", func(n *labNode) { n.write("state/record.json", "{") }, cli.ExitUnreachable,
-			`the agent is not running: .*\ndo: .*: journalctl -u quorumd\n\ndetails: .*record.json: damaged`},
+			`the agent is not running.*\ndo: .*: journalctl -u quorumd\n\ndetails: .*record.json: damaged`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

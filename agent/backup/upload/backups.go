@@ -38,6 +38,7 @@ type Backups struct {
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
 	newestKeys      atomic.Pointer[[]string]  // the recipients of the newest snapshot that this agent has seen, or nil
 	newestKeysRead  time.Time                 // see rereadNewestKeys
+	lackedKeys      []string                  // the keys that the last call of Keys has missed
 	plainChecked    time.Time                 // see needsChoice
 	lacksChoice     bool                      // the last result of needsChoice
 	recorded        atomic.Uint64             // the id of the cluster that RecordOwnCluster has recorded, or 0

@@ -21,14 +21,19 @@ func (b *Backups) Keys(ctx context.Context, role model.BackupRole) model.BackupK
 		return model.BackupKeys{NeedsChoice: true}
 	}
 	k := b.readKeys(ctx, backupkey.Cached)
-	isBehind := k.Lacks(k) != ""
-	if isBehind {
+	lacked := []string{k.Lacks(k)}
+	if lacked[0] != "" {
 		b.rereadNewestKeys(ctx)
 	}
 	for _, f := range b.Agent.View().Peers {
-		isBehind = isBehind || k.Lacks(f.Value.BackupKeys) != ""
+		lacked = append(lacked, k.Lacks(f.Value.BackupKeys))
 	}
-	if isBehind { // an operator has probably added a key
+	lacked = slices.DeleteFunc(lacked, func(key string) bool { return key == "" })
+	isNew := slices.ContainsFunc(lacked, func(key string) bool { return !slices.Contains(b.lackedKeys, key) })
+	switch b.lackedKeys = lacked; {
+	case isNew: // an operator has probably added a key, and the old one can be stolen
+		return b.readKeys(ctx, backupkey.Now)
+	case len(lacked) > 0:
 		return b.readKeys(ctx, backupkey.Recent)
 	}
 	return k

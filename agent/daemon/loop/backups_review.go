@@ -7,8 +7,12 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// firstReviewPause is the pause after the first review that has failed. It doubles up to backup.every.
-const firstReviewPause = 5 * time.Second
+const (
+	// firstReviewPause is the pause after the first review that is not complete. It doubles up to backup.every.
+	firstReviewPause = 5 * time.Second
+	// failedReviewPause limits the pause after an error, which the status shows until the next attempt.
+	failedReviewPause = 30 * time.Second
+)
 
 // review connects the loop, the review of the backups, and the task that makes them.
 type review struct {
@@ -49,9 +53,13 @@ func (a *Agent) reviewBackups(ctx context.Context) {
 		case err != nil && !failing:
 			a.log.Warn("cannot store what is known about the backups", "error", err)
 		case err == nil && failing:
+			a.facts.change(func(v *model.View) { delete(v.Outcomes, model.ReviewKey) })
 			a.review.backupDue.raise() // the next attempt ends the warning BackupFailing
 		}
-		if failing = err != nil; complete && !failing {
+		if failing = err != nil; failing {
+			pause = min(pause, failedReviewPause)
+		}
+		if complete && !failing {
 			retry, pause = nil, firstReviewPause
 		} else {
 			retry, pause = time.After(pause), min(2*pause, max(a.opts.Policy.BackupEvery, firstReviewPause))

@@ -86,8 +86,11 @@ func TestReviewBackups(t *testing.T) {
 			t.Errorf("a difference has caused %d backups and the failed reviews %+v, warning: %t; want a backup, retries and a warning", backups, reviews, warns)
 		}
 		w.set(func() { s.denied = false })
-		if reviews, _, warns := during(4 * time.Minute); len(reviews) == 0 || warns {
+		if reviews, _, warns := during(40 * time.Second); len(reviews) == 0 || warns {
 			t.Errorf("after the store works again, the reviews are %+v, warning: %t; want a review, and no warning", reviews, warns)
+		}
+		if last := a.Published().View.Outcomes[model.ReviewKey]; last.Failures > 0 {
+			t.Errorf("after a review has worked, the status still shows the failure %+v", last)
 		}
 	})
 }

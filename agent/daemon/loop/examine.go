@@ -17,6 +17,7 @@ const examineRounds = 4
 // Examine and Run on the same Agent.
 func (a *Agent) Examine(ctx context.Context) (model.View, model.Decision) {
 	a.sources[model.SourceLostState] = nil // its observer writes files
+	a.facts.change(func(v *model.View) { v.Examines = true })
 	var v model.View
 	var d model.Decision
 	for range examineRounds {

@@ -12,9 +12,9 @@ var (
 	Rejected     = unusable("CertificateRejected", "{text}", "Replace that certificate. If it has the name that its member advertises, add this name to etcd.member_names")
 	TooEarly     = unusable("ClockWrong", "{text}", "Compare the time of {this node} with the other nodes, and correct the wrong clock")
 
-	FileInvalid      = unusable("CertificateInvalid", "the certificate {file} cannot be used: {error}", replaceFile)
+	FileInvalid      = unusable("CertificateInvalid", "the certificate {file} cannot be used[: {error}]", replaceFile)
 	FileExpired      = unusable("CertificateExpiring", "the certificate {file} expired on {time}", replaceFile)
-	PresentedInvalid = unusable("CertificateInvalid", presented+" cannot be used: {error}", replacePresented+" on {this node}")
+	PresentedInvalid = unusable("CertificateInvalid", presented+" cannot be used[: {error}]", replacePresented+" on {this node}")
 	PresentedExpired = unusable("CertificateExpiring", presented+" expired on {time}", replacePresented+" on {this node}")
 )
 
@@ -32,15 +32,15 @@ func unusable(reason string, cause, do say.Phrase) *Problem {
 var (
 	CertificateRejected = warning("CertificateRejected", Fails, badCertificate, "{text}", none).
 				explained("The agent rejects the certificate of etcd or of another agent, or a certificate of this node lacks the address that a new member needs. The agents do not remove members or restart etcd because of that.", "Run `quorumd status`, which shows the host and the cause. A certificate must be from the configured CA, and valid for the node's IP address. For a member that existed before quorumd, the host name that it advertises is enough, if DNS resolves this name to that address. A new node learns such names from `etcd.member_names`. Replace a wrong certificate on its node. No restart is needed. If the agents issue the certificates, all nodes need the same CA in `certificates.ca`.")
-	CertificateInvalid = warning("CertificateInvalid", Fails|Outage, badCertificate, "{file} cannot be used: {error}", none).
+	CertificateInvalid = warning("CertificateInvalid", Fails|Outage, badCertificate, "{file} cannot be used[: {error}]", none).
 				explained("A certificate file of this node is missing or invalid, or the other side would refuse it. Open connections can hide that, so the agent does not restart etcd, and does not reboot. If it cannot read the file, it keeps using the earlier content.", "Run `quorumd status`, which shows the file and the error. Correct the file. The certificate must belong to its key, be from the CA, and have the usages of docs/certificates.md. The agent reads the file at the next connection, without a restart.")
 	CertificateRefused = CertificateInvalid.or("{file} {text}", decide("Replace it, and the agent reads it again", ""))
 	CertificateChanged = CertificateInvalid.or("{file} has changed and cannot be used[ ({error})][; the agent keeps using the old content]", none)
 
-	CertificateRenewal = warning("CertificateRenewal", Outage, badCertificate, "{file}[, valid until {time},] cannot be renewed: {error}", none).
+	CertificateRenewal = warning("CertificateRenewal", Outage, badCertificate, "{file}[, valid until {time},] cannot be renewed[: {error}]", none).
 				explained("The agent issues the certificates of this node, but cannot renew them. The old certificates still work, but their renewal is overdue, or the certificate of etcd's gateway is still missing.", "Run `quorumd status`, which shows the error. Check that the instance role can read the SSM parameter in `certificates.ca`, and that the clock of the machine is right.").
 				onStatic("", "Run `quorumd status`, which shows the error. Check that the file in `certificates.ca` is the same as on the other nodes, and that the clock of the machine is right.")
-	NotIssued = CertificateRenewal.or("{file} cannot be issued: {error}", none)
+	NotIssued = CertificateRenewal.or("{file} cannot be issued[: {error}]", none)
 
 	CertificateExpiring = warning("CertificateExpiring", Outage, badCertificate, "{file} {text}", decide("Replace it, and the agent reads it again", "").withOwner(ownerRenews)).
 				explained("A certificate of this node, or one that its etcd presents, expires soon, or has expired. The CAs in its chain count, too. The warning begins in the last quarter of the lifetime, and at most a week before the end. If etcd has an owner, it begins up to four weeks before, and also covers the certificate with which Kubernetes' API server connects to etcd. After it has expired, connections fail. The agents do not remove members or restart etcd because of that.", "Replace the certificate file and its key. The agent and etcd read them at the next connection, without a restart.").

@@ -18,18 +18,27 @@ var (
 // etcd is well, but a client harms itself or the data.
 var (
 	RequestsRefused = warning("RequestsRefused", Lasting, refusing, refuses+"requests that lack a login, are too large, or are otherwise invalid"+forSome,
-		decide("Read the client's own error. If authentication is on, check its login first. To see the clients, run on {node}", top)).
+		findClient("Read the client's own error. If authentication is on, check its login first")).
 		explained("For a minute, a member has kept refusing requests for the same fault of their client: they lack a login or a permission, are too large or otherwise invalid, or need a revision or a lease that etcd does not have.", "Read the errors of your applications, because etcd counts several errors as one. `quorumd top` on that node shows its clients (docs/runbook.md, etcd refuses a client).")
 	RefusedCompacted = RequestsRefused.or(refuses+"reads of revisions that are compacted, or do not exist yet"+forSome+"[; it has only the last {count}]",
-		decide("Correct the client that reads. If its error says 'compacted', you can also keep more history. To see the clients, run on {node}", top))
+		findClient("Correct the client that reads. If its error says 'compacted', you can also keep more history"))
 	RefusedDenied = RequestsRefused.or(refuses+"requests that lack a permission or the right password"+forSome, correctClient)
 	RefusedLease  = RequestsRefused.or(refuses+"writes with a lease that has ended, or never existed"+forSome, correctClient)
-	correctClient = decide("Correct the client. To see the clients, run on {node}", top)
+	correctClient = findClient("Correct the client")
 
 	KeysDeleted = warning("KeysDeleted", Lasting, deleted, "a client has deleted {count} of {count2} keys at once[, about {duration} ago]",
 		stepsIn("If that was a mistake, stop the client, and write the keys back", "KeysDeleted")).
 		explained("A few requests have deleted at least half of all keys, as a deletion of a prefix does. The warning ends when the keys are back, or after half an hour.", "If that was wanted, do nothing. Otherwise run `quorumd backup deletions`, which shows who has deleted what, and prints the command that writes the keys back. Without continuous backups, `quorumd backup undelete --latest --match PATTERN` writes them back from the newest snapshot (docs/runbook.md, Keys were deleted).")
 )
+
+// InLog has the step that replaces that of a refusal while etcd also logs the refused requests.
+var InLog = map[*Step]*Step{}
+
+func findClient(do say.Phrase) *Step {
+	s := decide(do+". To see the clients, run on {node}", top)
+	InLog[s] = decide(do+". To see etcd's line with the user and the key, run on {node}", doctor)
+	return s
+}
 
 const (
 	refuses = "etcd on {node} keeps refusing "

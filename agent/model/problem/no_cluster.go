@@ -28,7 +28,7 @@ var (
 	TagMissing = ClusterMissing.or("the group has no tag quorumd:cluster-id, but {text}",
 		decide("If the group had a cluster, set the tag to its id, or run quorumd restore FILE. To start a new, empty cluster instead, run", discard))
 
-	WitnessUnavailable = JoinNeedsOperator.because("WitnessUnavailable", "no cluster starts, because {this node} cannot read {name}: {error}",
+	WitnessUnavailable = JoinNeedsOperator.because("WitnessUnavailable", "no cluster starts, because {this node} cannot read {name}[: {error}]",
 		decide("Correct this error, and the nodes continue on their own. To check the permissions, run", doctor))
 	StoreConflict = JoinNeedsOperator.because("StoreConflict", "{text}[; {text2}]",
 		decide("Take the name of the right backup from '"+listBackups+"', or start an empty cluster with '"+discard+"'. To restore the backup, run", "quorumd recover --other-cluster --snapshot NAME"))

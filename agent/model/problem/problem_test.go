@@ -22,7 +22,7 @@ var platforms = map[string]model.Platform{"aws": model.AWS(), "static": model.St
 
 // hosts differ only in the middle of their names.
 func hosts() (all []string) {
-	for i := range 5 {
+	for i := range 7 {
 		all = append(all, fmt.Sprintf("etcd-payments-0%d.eu-central-1.prod.example.com", i+1))
 	}
 	return all
@@ -43,7 +43,7 @@ func words(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" (),:;", r) })
 }
 
-// TestFirstLines renders each declaration as the problem of all five hosts, and as a fault that one of them reports.
+// TestFirstLines renders each declaration as the problem of all seven hosts, and as a fault that one of them reports.
 func TestFirstLines(t *testing.T) {
 	for _, p := range problem.All() {
 		var statements []say.Statement
@@ -53,17 +53,24 @@ func TestFirstLines(t *testing.T) {
 		reported := problem.Reports.With(say.Node(hosts()[0]), statements[0].Text.From(hosts()[0]))
 		for _, cause := range []say.Text{statements[0].Text, reported, say.Join(say.Merge(statements)...)} {
 			for _, state := range model.ClusterStates() {
-				checkLine(t, p, model.Summary{State: state, Voters: 5, Healthy: 4, Cause: cause.String(), Diagnosis: cause}.Line())
+				checkLine(t, p, model.Summary{State: state, Voters: 7, Healthy: 6, Cause: cause.String(), Diagnosis: cause}.Line())
 			}
 		}
 	}
 }
 
+// brokenOff matches a gap in a sentence, and an end at which no sentence ends.
+var brokenOff = regexp.MustCompile(`\.\.\.|…|  |\(\)| [,;:)]|[,;:] ?[,;:]|([,;:(]| (and|but|because|so|of|on|the|a|to|with)) ?$`)
+
 func checkLine(t *testing.T, p *problem.Problem, whole say.Text) {
 	t.Helper()
-	line, known := whole.Fit(room), append(words(whole.String()), words("... and 1 2 3 4 5 more a node nodes")...)
+	line, known := whole.Fit(room), append(words(whole.String()), words("and 2 3 4 5 6 7 other a node nodes")...)
 	if n := utf8.RuneCountInString(line); n > room || strings.ContainsAny(whole.String(), "{}[]<>") {
 		t.Errorf("%s has %d characters, or lacks a value: %s", p.Name, n, line)
+	}
+	if line == say.TooLong || brokenOff.MatchString(line) || strings.Count(line, "(") != strings.Count(line, ")") {
+		t.Errorf("%s has no whole sentence: %s\nThe whole text is: %s", p.Name, line, whole)
+		return
 	}
 	for _, word := range words(line) {
 		if !slices.Contains(known, word) && !slices.Contains(known, word+"'s") {
@@ -89,6 +96,9 @@ func TestSecondLines(t *testing.T) {
 			s := cfg.Advise(declared, values(0)...)
 			if s.Do == "" || strings.ContainsAny(s.Do+s.Command, "{}[]<>") {
 				t.Errorf("on %s, a step lacks a value: %s: %s", name, s.Do, s.Command)
+			}
+			if strings.Contains(s.Do, "...") {
+				t.Errorf("on %s, a step has a gap: %s", name, s.Do)
 			}
 			if platform.HasOwner && ownersWork.MatchString(s.Command) {
 				t.Errorf("with an owner, a step has the command %s: %s", s.Command, s.Do)

@@ -88,7 +88,7 @@ var (
 				explained("A node cannot read its backup key, or lacks the key of the newest backups. It could not restore them. Without any key, it uploads nothing. Or it has no encryption, and its store is new and remote.", "Add the key to the file or the parameter in that node's `backup.encryption`, and keep the keys that are already there. The agent reads it within a minute. For a new store, turn encryption on or set `backup.allow_plain_text`, and restart the agents.")
 	BackupNeedsChoice = BackupKeyMissing.or("{node} makes no backups, because each reader of its new store would get all data", decide("Turn encryption on (docs/encryption.md), or set backup.allow_plain_text", ""))
 	BackupKeyDiffers  = BackupKeyMissing.or("{node} lacks the key with which {node2} encrypts backups[ ({name})]", BackupKeyMissing.Step)
-	BackupKeyUnread   = BackupKeyMissing.or("{node} cannot read its backup key[: {error}]", BackupKeyMissing.Step)
+	BackupKeyUnread   = BackupKeyMissing.or("{node} cannot read its backup key[: {error}]", decide("Let {node} read the file or the parameter with its key (docs/encryption.md, If a key is missing)", ""))
 	BackupsPlain      = warning("BackupsPlain", Uploads, firstSteps, "{node} does not encrypt its backups, although {node2} does", decide("Give all nodes the same release and backup.encryption", "")).
 				explained("Some nodes encrypt their backups, but another one uploads plain text whenever it makes the backups. It also cannot restore the encrypted ones.", "Give that node this release of quorumd, the key, and the section `backup.encryption` of the others. Then restart its agent.")
 

@@ -17,6 +17,7 @@ const (
 	Degraded      say.Phrase = "<{text2}<, {count} more can fail without an outage>: >{text}"
 	AtRisk        say.Phrase = "<{text2}<, and etcd stops if one more fails>: >{text}"
 	Minority      say.Phrase = "<<etcd still has a quorum, but only >{text2}<, so it can stop at any moment>: >{text}"
+	StillServes   say.Phrase = "<etcd still serves, but >{text}"
 	NoWrites      say.Phrase = "etcd accepts no writes"
 	NoWritesFor   say.Phrase = "<" + NoWrites + ": >{text}"
 	NoQuorumHere  say.Phrase = "<{this node} reaches no quorum<, and cannot tell whether the others have one>: >{text}"

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Detail fills {text} with a finished sentence, as from an adapter. A short line keeps whole words at both of its ends.
+// Detail fills {text} with a finished sentence, as from an adapter. A short line can end it after a clause.
 func Detail(sentence string) Text {
 	if sentence == "" {
 		return Text{}

@@ -7,15 +7,11 @@ import (
 	"unicode/utf8"
 )
 
-// shortQuote is the length below which the rest of an error or a detail says nothing.
-const shortQuote = 30
+// TooLong stands for a text of which no short form fits.
+const TooLong = "the cause is too long for this line, and is in the details of quorumd status"
 
-// firstNames is how many names of a list get room before any remark. A list begins with the voters that fail, and
-// a cluster of five survives two.
-const firstNames = 2
-
-// Fit returns the text with at most room characters. It leaves out whole parts, the later names of a list, and
-// words of an error or a detail. It never cuts a word or a name.
+// Fit returns a whole sentence of at most room characters, or else [TooLong]. It leaves out the parts that the phrases
+// mark, and takes the short form of a value. It never cuts.
 func (t Text) Fit(room int) string {
 	l := layOut(t)
 	excess := func() int { return utf8.RuneCountInString(l.String()) - room }
@@ -23,33 +19,22 @@ func (t Text) Fit(room int) string {
 		return l.String()
 	}
 	l.rankByNodes()
-	l.leaveOut(filler)
+	for i := range l.parts {
+		l.parts[i].leftOut = true
+	}
 	for i, p := range l.pieces {
-		if len(p.names) > firstNames && excess() > 0 {
-			l.pieces[i].words = p.countedAfter(firstNames)
-		}
 		if p.kind == node && p.names == nil && len(p.words) > room*2/3 && excess() > 0 { // it would displace the cause
-			l.pieces[i].words = p.unnamed()
+			l.pieces[i].words = aNode
 		}
 	}
-	l.leaveOut(aside)
-	l.trimQuotes(0, excess)
-	for _, shorter := range []func(piece) string{piece.counted, piece.unnamed} {
-		for i, p := range slices.Backward(l.pieces) {
-			if p.kind == node && p.part == 0 && excess() > 0 && len(shorter(p)) < len(p.words) {
-				l.pieces[i].words = shorter(p)
-			}
-		}
-	}
-	if excess() > 0 {
-		return bothEnds(l.String(), room)
+	if !l.shorten(0, excess, detail, failure) && !l.shorten(0, excess, node) {
+		return TooLong
 	}
 	for r := aside; r <= filler; r++ {
 		for i, p := range l.parts {
-			if p.rank == r {
+			if p.rank == r && i > 0 {
 				l.parts[i].leftOut = false
-				l.trimQuotes(i, excess)
-				l.parts[i].leftOut = excess() > 0
+				l.parts[i].leftOut = !l.shorten(i, excess, detail, failure)
 			}
 		}
 		if r == otherNode {
@@ -90,68 +75,44 @@ func (l *layout) pointToOtherNodes(excess func() int) {
 	}
 }
 
-func (l *layout) leaveOut(least rank) {
-	for i, p := range l.parts {
-		l.parts[i].leftOut = p.rank >= least
-	}
-}
-
-// trimQuotes shortens the errors and details of a part while the line is too long.
-func (l *layout) trimQuotes(part int, excess func() int) {
+// shorten gives short forms to the values of these kinds in a part, the last one first, until the line fits. It reports
+// whether it does.
+func (l *layout) shorten(part int, excess func() int, kinds ...string) bool {
 	for i, p := range slices.Backward(l.pieces) {
-		if p.part != part || p.kind != detail && p.kind != failure {
+		if p.part != part || !slices.Contains(kinds, p.kind) {
 			continue
 		}
-		length := utf8.RuneCountInString(p.words)
-		switch room := max(length-excess(), shortQuote); {
-		case room >= length:
-		case p.kind == detail:
-			l.pieces[i].words = bothEnds(p.words, room)
-		default:
-			l.pieces[i].words = lastWords(p.words, room)
+		for _, form := range p.shortForms() {
+			if excess() > 0 && len(form) < len(l.pieces[i].words) {
+				l.pieces[i].words = form
+			}
 		}
 	}
+	return excess() <= 0
 }
 
 func (p piece) isOrLists(name string) bool {
 	return p.kind == node && p.words == name || slices.Contains(p.names, Node(name))
 }
 
-func (p piece) counted() string { return p.countedAfter(1) }
+const aNode = "a node"
 
-// countedAfter returns the first n names of a list, and the number of the others.
-func (p piece) countedAfter(n int) string {
-	if len(p.names) <= n {
-		return p.words
+// shortForms returns what can stand for a value, the best one first.
+func (p piece) shortForms() (all []string) {
+	switch {
+	case p.kind == failure && gist(p.words) != "":
+		return []string{gist(p.words)}
+	case p.kind != node:
+		return beginnings(p.words)
+	case len(p.names) < 2:
+		return []string{aNode}
 	}
-	var kept []string
-	for _, name := range p.names[:n] {
-		kept = append(kept, name.words)
+	var names []string
+	for _, name := range p.names {
+		names = append(names, name.words)
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(kept, ", "), len(p.names)-n)
-}
-
-func (p piece) unnamed() string {
-	if len(p.names) < 2 {
-		return "a node"
+	for n := len(names) - 2; n > 0; n-- { // a list begins with the voters that fail
+		all = append(all, fmt.Sprintf("%s and %d other nodes", strings.Join(names[:n], ", "), len(names)-n))
 	}
-	return fmt.Sprintf("%d nodes", len(p.names))
-}
-
-const gap = "..."
-
-// bothEnds shortens a text that is longer than room. It also keeps the last words, because a sentence often ends with
-// an error. It looks only at the spaces, so the result does not depend on how the text is worded.
-func bothEnds(text string, room int) string {
-	all := []rune(text)
-	head := string(all[:room*2/3])
-	head = head[:strings.LastIndex(head, " ")+1]
-	return head + lastWords(text, room-utf8.RuneCountInString(head))
-}
-
-// lastWords shortens a text that is longer than room.
-func lastWords(text string, room int) string {
-	all := []rune(text)
-	_, tail, _ := strings.Cut(string(all[len(all)-max(0, room-len(gap)):]), " ")
-	return strings.TrimSpace(gap + " " + tail)
+	return append(all, fmt.Sprintf("%d nodes", len(names)))
 }

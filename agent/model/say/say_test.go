@@ -91,6 +91,7 @@ func TestFit(t *testing.T) {
 	off := func(node string) Text { return Phrase("{node} is off").With(Node(node)) }
 	fails := func(err string) Text { return Phrase("{node} cannot start[ ({error})]").With(Node("n1"), Error(err)) }
 	hangs := func(node string) Text { return Phrase("{node} has an etcd that does not respond").With(Node(node)) }
+	const oldCA = "the node still accepts the old CA; these applications still have a certificate of it: billing, reports; issue new ones, and restart them"
 	silent := func(nodes ...string) Text { return Phrase("no report from {nodes}").With(Nodes(nodes)) }
 	for _, c := range []struct {
 		text Text
@@ -107,16 +108,22 @@ func TestFit(t *testing.T) {
 		{atRisk(off(first), off(second)), 105, "2 of 3 are healthy: " + first + " is off; " + second + " is off"},
 		{atRisk(fails("permission denied"), off("n2")), 40, "n1 cannot start (permission denied)"},
 		{fails("an I/O error"), 29, "n1 cannot start"},
-		{fails("open /" + strings.Repeat("ä", 300) + ": permission denied"), 66, "n1 cannot start (... permission denied)"},
-		{silent("n1", "n2", "n3", "n4"), 30, "no report from n1 and 3 more"},
-		{silent("n1", "n2", "n3", "n4", "n5"), 32, "no report from n1, n2 and 3 more"},
-		{silent(first, second), 70, "no report from " + first + " and 1 more"},
-		{silent(first, second), 40, "no report from 2 nodes"},
+		{fails("open /" + strings.Repeat("ä", 300) + ": permission denied"), 66, "n1 cannot start (permission denied)"},
+		{fails("read /key: missing permission ssm:GetParameter: api error: role/x is not authorized (400)"), 66, "n1 cannot start (missing permission ssm:GetParameter)"},
+		{fails("x509: the certificate has expired: 2027-01-05 is after 2026-01-05"), 66, "n1 cannot start (x509: the certificate has expired)"},
+		{fails("dial tcp 10.0.0.1:443: error 7 of 10.0.0.2 and of 10.0.0.3"), 50, "n1 cannot start"},
+		{atRisk(silent("n1", "n2", "n3")), 30, "no report from n1, n2 and n3"},
+		{silent(first, second, first, second), 70, "no report from " + first + " and 3 other nodes"},
+		{silent(first, second, first, second), 105, "no report from " + first + ", " + second + " and 2 other nodes"},
+		{silent(first, second), 70, "no report from 2 nodes"},
 		{off(strings.Repeat("x", 253)), 171, "a node is off"},
-		{Detail("the next start would have a quota of 16.8 MB, which leaves no room for the database: raise it"), 66, "the next start would have a quota of 16.8 ... database: raise it"},
-		{Detail("the next start would have a quota of 16.8 MB; which leaves no room for the database, raise it"), 66, "the next start would have a quota of 16.8 ... database, raise it"},
+		{Detail("the next start would have a quota of 16.8 MB, which leaves no room for the database: raise it"), 66, "the next start would have a quota of 16.8 MB"},
+		{Detail(oldCA), 120, "the node still accepts the old CA; these applications still have a certificate of it: billing, reports"},
+		{Detail(oldCA), 90, "the node still accepts the old CA"},
+		{Detail(`the unit runs with "a; b" (x: y; z) and fails; correct it`), 50, `the unit runs with "a; b" (x: y; z) and fails`},
+		{Detail("n1 cannot start etcd (open /" + strings.Repeat("x", 99) + "); n2 is off"), 50, "n1 cannot start etcd"},
 		{Phrase("[{node} reports: ]etcd does not start[ ({error})]").With(Node("etcd"), Error("no disk")), 35, "etcd reports: etcd does not start"},
-		{Detail("the disk of " + first + " and " + second + " is full"), 75, "the disk of " + first + " and ... is full"},
+		{Detail("the disk of " + first + " and " + second + " is full"), 80, TooLong},
 	} {
 		if got := c.text.Fit(c.room); got != c.want {
 			t.Errorf("%q in %d characters: got %q, want %q", c.text, c.room, got, c.want)
@@ -127,10 +134,10 @@ func TestFit(t *testing.T) {
 // TestFitKeepsTwoNames checks that a remark does not displace the second voter that fails.
 func TestFitKeepsTwoNames(t *testing.T) {
 	voters := []string{"i-00319dd3b9680d28a", "i-01a370885ca9b8600", "i-01d4f13a4c76e2658", "i-02aa5d1c0be3f7741", "i-03c9e07b5512d4a86"}
-	for _, size := range []int{3, 5} {
+	for _, size := range []int{4, 5} {
 		text := Phrase("<some voters are healthy<, so etcd can stop>: >etcd on {nodes} is slow[ (requests take {duration} or more)]: leases end").
 			With(Nodes(voters[:size]), Duration(time.Second))
-		for room := len(fmt.Sprintf("etcd on %s, %s and 1 more is slow: leases end", voters[0], voters[1])); room <= len(text.String()); room++ {
+		for room := len(fmt.Sprintf("etcd on %s, %s and 2 other nodes is slow: leases end", voters[0], voters[1])); room <= len(text.String()); room++ {
 			if got := text.Fit(room); len(got) > room || !strings.Contains(got, voters[0]+", "+voters[1]) {
 				t.Errorf("%d voters in %d characters: got %q, want the first two names", size, room, got)
 			}
@@ -146,7 +153,7 @@ func TestTreeOfAnotherAgent(t *testing.T) {
 	}
 	for _, tree := range []Tree{doubling, {Words: "]>{{2}{} [<{node9"}, {Kind: from}, {Kind: from, Values: []Tree{{}}}, {Kind: "later", Values: []Tree{{}, {}}}} {
 		for room := range 50 {
-			if got := tree.Text().Fit(room); len(got) > room+len(gap) {
+			if got := tree.Text().Fit(room); len(got) > room && got != TooLong {
 				t.Errorf("got %q in %d characters", got, room)
 			}
 		}

@@ -159,7 +159,7 @@ func listOf[S ~string](names []S, last string) Text {
 	return t
 }
 
-// Error fills {error}. A short line keeps its last words, because these say why something has failed.
+// Error fills {error}. Its short form is its cause, if that has plain words.
 func Error(text string) Text { return Text{kind: failure, words: text} }
 
 // Join puts semicolons between the texts that are not empty. A short line leaves out the later ones.

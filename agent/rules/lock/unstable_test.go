@@ -54,7 +54,7 @@ func TestAllUnstable(t *testing.T) {
 		v.Peers[id] = f
 	}
 	_, d := rules.Next(rulestest.WithoutComparisons(), model.State{}, v)
-	const want = "etcd still has a quorum, but only 0 of 3 voters are healthy, so it can stop at any moment: " +
+	const want = "etcd still serves, but " +
 		"etcd on i-1 keeps crashing (3 times); etcd on i-2 and i-3 keeps crashing (4 times)"
 	if s := d.Summary; s.State != model.ClusterAtRisk || s.Text() != want || d.Action != nil {
 		t.Errorf("got %s: %q and the action %+v; want at-risk: %q and no action", s.State, s.Text(), d.Action, want)

@@ -2,6 +2,7 @@ package restart
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/model/problem"
@@ -33,7 +34,12 @@ func RoundWarning(p *know.Pass, w *warn.List) {
 	isNext := func(n node) bool {
 		return n.HasRound() && !slices.ContainsFunc(all, func(o node) bool { return o.LagsBehind(n.TLSState) })
 	}
-	manual, hasManual := know.First(all, func(n node) bool { return n.Manual && isNext(n) })
+	// The status prints the settings on the first node by name, unless another unit is already edited.
+	slices.SortFunc(all, func(a, b node) int { return strings.Compare(a.name.String(), b.name.String()) })
+	manual, hasManual := know.First(all, func(n node) bool { return n.Manual && isNext(n) && n.Next != n.Runs })
+	if !hasManual {
+		manual, hasManual = know.First(all, func(n node) bool { return n.Manual && isNext(n) })
+	}
 	switch {
 	case why.Reason == model.ChangeUnsafe:
 		w.Add(problem.RoundBlocked, why.Text())

@@ -24,7 +24,7 @@ type Section struct {
 // Command returns the command that prints the section.
 func (s Section) Command() string {
 	switch {
-	case s.Anchor == "":
+	case s.Anchor == "", s.Anchor == s.Page: // that is the page's own title
 		return shell.Command("quorumd docs", s.Page)
 	case strings.HasPrefix(s.Anchor, "-"): // as a word of its own, it would be a flag
 		return shell.Command("quorumd docs", s.Page+"#"+s.Anchor)

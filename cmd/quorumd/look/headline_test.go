@@ -66,7 +66,7 @@ func TestLongCause(t *testing.T) {
 		t.Fatal(err)
 	}
 	first, rest, _ := strings.Cut(out.String(), "\n")
-	if len(first) > model.FirstLineLength || !strings.Contains(first, ": i-a cannot start etcd") || !strings.HasSuffix(first, "permission denied)") {
+	if len(first) > model.FirstLineLength || !strings.HasSuffix(first, ": i-a cannot start etcd") {
 		t.Errorf("the first line has %d characters: %s", len(first), first)
 	}
 	if want := "\ndetails: " + c.Text + "\nrunbook: " + model.RunbookURL + "#a-member-is-down (NodeCannotUseData)\nmanual: quorumd docs runbook a-member-is-down\n"; !strings.Contains(rest, want) {

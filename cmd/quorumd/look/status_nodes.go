@@ -67,7 +67,7 @@ func (r Report) nodes() []nodeRow {
 	if r.Group != nil {
 		for _, i := range r.Group.Instances {
 			add(i.ID)
-			states[i.ID] = i.State
+			states[i.ID] = stateOf(s, i)
 		}
 	}
 	members := map[string]peer.Member{}
@@ -92,6 +92,14 @@ func (r Report) nodes() []nodeRow {
 		rows = append(rows, nodeRow{"?", "", m, true})
 	}
 	return rows
+}
+
+// stateOf returns the state of a node in its group. A list of machines has no states.
+func stateOf(self peer.Status, i peer.Instance) string {
+	if self.Static() {
+		return "listed"
+	}
+	return i.State
 }
 
 // observer returns the status that contains the newest member list, or nil if no agent has a member

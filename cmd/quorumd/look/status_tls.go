@@ -59,7 +59,13 @@ func printRoundSettings(u *cli.UI, s peer.Status) {
 	if c == nil || len(c.TLS.Settings) == 0 || s.Members == nil {
 		return
 	}
-	if all := TLSStatesOf(s); len(all) < s.Members.Voters() || !slices.Contains(all.ToEdit(), s.Instance) {
+	all := TLSStatesOf(s)
+	waiting := all.ToEdit()
+	if len(all) < s.Members.Voters() || !slices.Contains(waiting, s.Instance) {
+		return
+	}
+	if waiting[0] != s.Instance {
+		fmt.Fprintf(u.Out, "it is the turn of %s, so do not edit etcd's unit on this node yet\n", cli.Clean(waiting[0]))
 		return
 	}
 	fmt.Fprintln(u.Out, "settings of the next round, for etcd's unit on this node:")

@@ -65,7 +65,7 @@ func (r Report) groupLines(line func(name, format string, args ...any)) {
 			cmp.Or(g.ClusterTag, "not set"), cli.Seconds(g.AgeSeconds), g.Observer)
 		for _, i := range g.Instances {
 			if i.ID == s.Instance {
-				state = i.State
+				state = stateOf(s, i)
 			}
 		}
 	} else {

@@ -27,7 +27,7 @@ func TestBackupKeyWarnings(t *testing.T) {
 		"a key for each":     {own: has("b"), other: has("a"), store: "own"},
 		"turned off":         {other: model.BackupKeys{Newest: []string{"a"}}, want: "i-2 cannot decrypt"},
 		"a new store":        {other: model.BackupKeys{NeedsChoice: true}, want: "i-1 makes no backups, because each reader of its new store"},
-		"a lost file":        {own: has("a"), other: model.BackupKeys{Encrypts: true, Err: "gone"}, want: "i-1 cannot read its backup key: gone"},
+		"a lost file":        {own: has("a"), other: model.BackupKeys{Encrypts: true, Err: "gone"}, want: "i-1 cannot read its backup key: gone; let i-1 read the file or the parameter"},
 	} {
 		n := rulestest.BackupNode{View: model.View{BackupKeys: c.own}, First: model.Peer{BackupRole: model.BackupsWorking, BackupKeys: c.other, StoreUse: model.StoreUse{ID: c.store}}}
 		got := ""

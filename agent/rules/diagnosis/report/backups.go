@@ -22,7 +22,7 @@ const backupLateAfter = 3
 // is expected.
 func backupWarning(p *know.Pass, w *warn.List) {
 	t, every := p.State.Backups, p.Config.BackupEvery
-	if every == 0 || !isMemberWithQuorum(p) {
+	if every == 0 || !isMemberWithQuorum(p) || lacksAges(p) {
 		return
 	}
 	if limit := backupLateAfter*every + turnWait(p); !expectsUploads(p) || p.Now.Sub(t.Unconfirmed()) <= limit {
@@ -42,13 +42,21 @@ func minutes(d time.Duration) say.Text { return say.Count(d / time.Minute) }
 
 func isMemberWithQuorum(p *know.Pass) bool { return p.HasList && p.Own != 0 }
 
+// agesKnownAfter is how long a new agent needs to ask the others, and to read the store.
+const agesKnownAfter = 15 * time.Second
+
+// lacksAges reports whether the agent possibly knows only the age that a former uploader reports.
+func lacksAges(p *know.Pass) bool {
+	return !p.View.Examines && p.Now.Sub(p.View.Started) < agesKnownAfter
+}
+
 // logLateAfter is added to three intervals of the log. Each healthy voter's node has tried by then.
 const logLateAfter = time.Minute
 
 // logWarning is like backupWarning, for the log.
 func logWarning(p *know.Pass, w *warn.List) {
 	late := p.Now.Sub(p.State.Log.Unconfirmed())
-	if p.Config.LogEvery == 0 || !isMemberWithQuorum(p) {
+	if p.Config.LogEvery == 0 || !isMemberWithQuorum(p) || lacksAges(p) {
 		return
 	}
 	limit, forBase := backupLateAfter*p.Config.LogEvery+logLateAfter, time.Duration(0)

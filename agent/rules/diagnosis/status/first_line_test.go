@@ -3,6 +3,7 @@ package status_test
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -34,7 +35,7 @@ func renamed(text say.Text, length int) say.Text {
 }
 
 // TestFirstLineOfEachSituation checks that the first line fits, and keeps each word of the main cause. A name in a finished
-// sentence is only a word, so one that fills the whole line takes the words around it along.
+// sentence is only a word, so one that fills the whole line leaves no short form.
 func TestFirstLineOfEachSituation(t *testing.T) {
 	for name, c := range situationCases {
 		s := rulestest.NewScene(rulestest.Steady())
@@ -45,14 +46,21 @@ func TestFirstLineOfEachSituation(t *testing.T) {
 			if n := utf8.RuneCountInString(line); n > room {
 				t.Errorf("%s has %d characters, want at most %d: %s", name, n, room, line)
 			}
+			if strings.Contains(line, "...") {
+				t.Errorf("%s with names of %d characters has a gap: %s", name, length, line)
+			}
 			cause, _, _ := strings.Cut(d.Summary.Cause, "; ")
 			for _, words := range regexp.MustCompile(`\bi-\d\b(, | and | reports: )?`).Split(cause, -1) {
-				if nameWasWord := length > room && strings.Contains(line, "..."); !strings.Contains(line, words) && !nameWasWord {
+				if nameWasWord := length > room && hasNameInDetail(d.Summary.Line().Tree()); !strings.Contains(line, words) && !nameWasWord {
 					t.Errorf("%s with names of %d characters lacks %q: %s", name, length, words, line)
 				}
 			}
 		}
 	}
+}
+
+func hasNameInDetail(t say.Tree) bool {
+	return t.Kind == "detail" && strings.Contains(t.Text().String(), "i-") || slices.ContainsFunc(t.Values, hasNameInDetail)
 }
 
 // sevenVoters adds four healthy voters to the cluster.

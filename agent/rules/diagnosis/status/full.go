@@ -41,12 +41,18 @@ func fullAnd(state model.SpaceState) condition {
 
 // firstToSolve returns the member that keeps the alarm from ending, or zero if all have room.
 func (a *adviser) firstToSolve() model.MemberSpace {
-	for _, state := range []model.SpaceState{model.SpaceFailed, model.SpaceUnknown, model.SpaceNeedsRequest, model.SpacePending, model.SpaceStillFull} {
+	for _, state := range []model.SpaceState{model.SpaceFailed, model.SpaceUnknown, model.SpaceNeedsRequest, model.SpacePending} {
 		if i := slices.IndexFunc(a.Spaces, func(m model.MemberSpace) bool { return m.State == state }); i >= 0 {
 			return a.Spaces[i]
 		}
 	}
-	return model.MemberSpace{}
+	var first model.MemberSpace
+	for _, m := range a.Spaces { // prefer the member that the table shows with the alarm
+		if m.State == model.SpaceStillFull && (first.Member == 0 || m.Name == a.full) {
+			first = m
+		}
+	}
+	return first
 }
 
 // fullHealth returns the last probe of that member.
@@ -149,7 +155,7 @@ func needsDeletions(a *adviser) bool {
 	return isLive && (isNotCompacted(a) || isUnchanged) && !dataDiffers(a)
 }
 
-func newKeysCause(a *adviser) cause { return a.is(problem.FullOfNewKeys, a.fullest()).down() }
+func newKeysCause(a *adviser) cause { return a.is(problem.FullOfNewKeys, say.Node(a.full)).down() }
 func deleteAndCompact(a *adviser) model.NextStep {
 	return a.Advise(problem.FullOfNewKeys.Step, advice.Compaction(a.Pass, a.fullHealth()))
 }
@@ -161,7 +167,7 @@ func (a *adviser) history() *problem.Problem {
 	return problem.FullOfHistory
 }
 
-func historyCause(a *adviser) cause { return a.is(a.history(), a.fullest()).down() }
+func historyCause(a *adviser) cause { return a.is(a.history(), say.Node(a.full)).down() }
 func compactHistory(a *adviser) model.NextStep {
 	return a.Advise(a.history().Step, advice.Compaction(a.Pass, a.fullHealth()))
 }

@@ -107,8 +107,7 @@ func mayBeCutOff(a *adviser) bool {
 	silent := 0
 	for _, v := range a.unhealthy {
 		responds := v.Member == a.Own || v.State != know.NoReport || advice.ProbedNow(a.Pass, a.View.Health[v.Member])
-		agent := a.View.Peers[v.Instance]
-		isLost := a.IsTerminated(v.Instance) || a.isColleague(agent) && !agent.Value.HasData
+		isLost := a.IsTerminated(v.Instance) || a.emptyNode(v.Voter) != ""
 		if !responds && !isLost {
 			silent++
 		}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -56,13 +57,27 @@ func recoverIfDown(a *adviser) model.NextStep { return a.here(problem.LossHidden
 // agents of these machines respond, but know nothing of their voters.
 func (a *adviser) emptyVoters() (empty []model.Voter, left int) {
 	for _, v := range a.AllReports() {
-		if f := a.View.Peers[v.Instance]; a.isColleague(f) && !f.Value.HasData {
+		if node := a.emptyNode(v.Voter); node != "" {
+			v.Instance = node
 			empty = append(empty, v.Voter)
 		} else if !a.IsTerminated(v.Instance) {
 			left++
 		}
 	}
 	return empty, left
+}
+
+// emptyNode returns the node of a voter if its agent reports that it has no data, or else "". In the first seconds
+// of a cluster, only its peer URL ties a voter to its node.
+func (a *adviser) emptyNode(v model.Voter) model.InstanceID {
+	for _, id := range slices.Sorted(maps.Keys(a.View.Peers)) {
+		f := a.View.Peers[id]
+		hasURL := v.Instance == "" && v.Member != a.Own && v.PeerURL != "" && v.PeerURL == f.Value.PeerURL
+		if (id == v.Instance || hasURL) && a.isColleague(f) && !f.Value.HasData {
+			return id
+		}
+	}
+	return ""
 }
 
 func tooManyAreEmpty(a *adviser) bool {

@@ -1,6 +1,8 @@
 package trouble
 
 import (
+	"regexp"
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -28,7 +30,15 @@ func (s *survey) mistakeWarnings(w *warn.List) {
 	_, userMissing := s.TroubleOf(problem.UserMissing) // the refused requests are then the agent's own
 	if n := s.highest(isRefusing, func(n *node) float64 { return float64(n.Clients.Refusals.For) }); n != nil && !userMissing {
 		r := n.Clients.Refusals
-		w.Add(refusals[r.Kind], say.Node(n.id), about(r.For), say.Count(r.Revisions))
-		w.Last().Step.Node = n.id
+		kind, step := refusals[r.Kind], refusals[r.Kind].Step
+		if slices.ContainsFunc(n.Log.Repeated, namesUser) {
+			step = problem.InLog[step]
+		}
+		w.AddAs(kind.Name, kind.Cause.With(say.Node(n.id), about(r.For), say.Count(r.Revisions)), w.Config.Advise(step, say.Node(n.id)).On(n.id))
 	}
 }
+
+var aboutUser = regexp.MustCompile(`failed to apply request|auth|password`)
+
+// namesUser reports whether the lines with this message say whose request etcd has refused.
+func namesUser(m model.RepeatedMessage) bool { return aboutUser.MatchString(m.Message) }

@@ -32,3 +32,19 @@ func TestRefusalsKeepState(t *testing.T) {
 		}
 	}
 }
+
+// TestRefusalsKeepEtcdsLine checks that a known cause still leads to the line with the user and the key.
+func TestRefusalsKeepEtcdsLine(t *testing.T) {
+	for kind := range model.NumRefusalKinds {
+		for message, want := range map[string]string{"failed to apply request": "quorumd doctor", "rejected connection on client endpoint": "quorumd top"} {
+			s := rulestest.NewScene(rulestest.Steady())
+			s.ThirdHas(func(v *model.Vitals) {
+				rulestest.Repeats(message)(v)
+				v.Clients.Refusals = model.Refusals{Kind: kind, For: time.Hour}
+			})
+			if got := s.Decide().Summary; !strings.Contains(got.Cause, "refusing") || got.Command != want || got.Node != "i-3" {
+				t.Errorf("%s with %q: got %q and %+v, want the refusal and %s on i-3", kind, message, got.Cause, got.NextStep, want)
+			}
+		}
+	}
+}
