@@ -317,8 +317,6 @@ type CAAnswer struct {
 type InFlight struct {
 	Action  Action
 	Started time.Time
-	// Examines is set for quorumd doctor, which observes only once.
-	Examines bool
 }
 
 // LastAction is the action that ended last.
@@ -330,8 +328,6 @@ type LastAction struct {
 // Outcome sums up all attempts of the same action or task since the agent started.
 type Outcome struct {
 	Started, Ended time.Time
-	// Examines is set for quorumd doctor, which observes only once.
-	Examines bool
 	// Succeeded is when the last successful attempt ended, or zero if none succeeded.
 	Succeeded time.Time
 	// Failures counts the failures since the last success.
