@@ -78,7 +78,7 @@ var (
 
 	FullWithoutDetails = situation("FullWithoutDetails", "NoSpaceAlarm", databaseFull, full, decide("To see what the alarm waits for, run on {node}", status))
 	FullDefragFails    = situation("FullDefragFails", "NoSpaceAlarm", databaseFull, full+", and {node2} cannot be defragmented[: {error}]", decide("Correct this error on {node}, and the agents continue", ""))
-	FullSizeUnknown    = situation("FullSizeUnknown", "NoSpaceAlarm", databaseFull, full+", and on {node2}, {text}", wait("Wait, because the agents check the database of {node}"))
+	FullSizeUnknown    = situation("FullSizeUnknown", "NoSpaceAlarm", databaseFull, full+"[, and on {node2}, {text}]", wait("Wait, because the agents check the database of {node}"))
 	FindSize           = decide("Find the cause. Run on {node}", doctor)
 	FullNeedsDefrag    = situation("FullNeedsDefrag", "NoSpaceAlarm", databaseFull, full, decide("Defragment the members, and the agents end the alarm", defragAll))
 	CompactAndDefrag   = decide(compactFirst+"defragment the members", defragAll)
@@ -93,7 +93,7 @@ var (
 		decide("Delete keys, and then compact the history ({command}). Or raise the quota. "+seeKeys, top))
 	FullQuotaUnknown = situation("FullQuotaUnknown", "NoSpaceAlarm", databaseFull, "the database of {node} has {size} after a compaction and a defragmentation, and its quota cannot be read",
 		stepsIn("If the quota is higher, end the alarm yourself. Otherwise delete keys, or raise the quota", "NoSpaceAlarm"))
-	FullOfLiveData = situation("FullOfLiveData", "NoSpaceAlarm", databaseFull, "live data fills the quota: after a compaction and a defragmentation, the database of {node} has {size} of {size2}",
+	FullOfLiveData = situation("FullOfLiveData", "NoSpaceAlarm", databaseFull, "live data fills the quota: [after a compaction and a defragmentation, ]the database of {node} has {size} of {size2}",
 		decide("Delete keys, and quorumd status then prints the next compaction. Or raise the quota. "+seeKeys, top))
 	FullAfterDeletions = FullOfLiveData.or(FullOfLiveData.Cause+"[; keys that were deleted since then keep their space until the next compaction]",
 		stepsIn("When you have deleted enough keys, compact again ({command}). Or raise the quota", "NoSpaceAlarm"))

@@ -25,7 +25,7 @@ var (
 	NoStore    = ClusterMissing.or("{text}[, and backup.url is not set]", NoBackup.Step)
 	TagInvalid = ClusterMissing.or("the group's tag quorumd:cluster-id is {name}, which is not the id of a cluster",
 		decide("Set the tag to the cluster's id. To see the ids of clusters with backups, run", listBackups))
-	TagMissing = ClusterMissing.or("the group has no tag quorumd:cluster-id, but {text}",
+	TagMissing = ClusterMissing.or("the group has no tag quorumd:cluster-id[, but {text}]",
 		decide("If the group had a cluster, set the tag to its id, or run quorumd restore FILE. To start a new, empty cluster instead, run", discard))
 
 	WitnessUnavailable = JoinNeedsOperator.because("WitnessUnavailable", "no cluster starts, because {this node} cannot read {name}[: {error}]",

@@ -34,7 +34,7 @@ func values(host int) []say.Text {
 	for range 4 {
 		all = append(all, say.Name("etcd-3.6.12"), say.Reason("ForceElectionCooldown"), say.Group("etcd-production"), say.File("/var/lib/quorumd/tls/peer.pem"),
 			say.Command("quorumd status"), say.ID(model.MemberID(1<<63)), say.Count(100), say.Size(2<<30), say.Duration(time.Hour), say.Time(time.Unix(0, 0)),
-			say.Error("write "+strings.Repeat("/directory", 20)+": input/output error"), say.Detail("the agent on "+hosts()[3]+" waits for the lock of "+hosts()[2]))
+			say.Error("write "+strings.Repeat("/directory", 20)+": input/output error"), say.Detail("the agent waits for the lock, because "+hosts()[3]+" and "+hosts()[2]+" need it; "+hosts()[1]+" reboots"))
 	}
 	return all
 }
@@ -46,6 +46,9 @@ func words(text string) []string {
 // TestFirstLines renders each declaration as the problem of all seven hosts, and as a fault that one of them reports.
 func TestFirstLines(t *testing.T) {
 	for _, p := range problem.All() {
+		if p.Cause == "" { // its rule takes the cause of another problem
+			continue
+		}
 		var statements []say.Statement
 		for i, host := range hosts() {
 			statements = append(statements, say.Statement{Node: host, Text: p.Cause.With(values(i)...)})

@@ -26,7 +26,7 @@ var VotersLost = Varied{AWS: "{text} are terminated or have no data", Static: "{
 
 // etcd has no leader. Where the cause is only {text}, it is one of the phrases above.
 var (
-	NoLeader        = warning("NoLeader", 0, noLeader, "{this node} has known no leader since {time}: {reason}: {text}", none)
+	NoLeader        = warning("NoLeader", 0, noLeader, "{this node} has known no leader since {time}: {reason}[: {text}]", none)
 	AgentsRestart   = NoLeader.because("", "{text}", wait("Wait, because the agents restart etcd"))
 	FindLeaderError = decide("Find out why etcd has no leader. Run on each member", etcdLog)
 	Electing        = situation("Electing", "", noLeader, "{text}", wait("Wait, because etcd elects a leader"))

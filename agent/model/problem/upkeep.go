@@ -111,7 +111,7 @@ var (
 		decide("Free some space or enlarge the disk, and etcd starts again", ""))
 	NoBackupRoom = LowDiskSpace.or("no more backups fit into {text}, because etcd or the system needs the rest of that disk",
 		decide("Free some space or enlarge that disk, or set backup.url to a store on another disk; the backups then continue by themselves", ""))
-	NoRecoverySpace = warning("NoRecoverySpace", 0, diskFull, "{text}; after a loss of the quorum, etcd would stay down", decide("Free some space or enlarge the disk", "")).
+	NoRecoverySpace = warning("NoRecoverySpace", 0, diskFull, "{text}[; after a loss of the quorum, etcd would stay down]", decide("Free some space or enlarge the disk", "")).
 			explained("The file system of etcd's data directory has less free space than the size of the database plus 128 MB. A recovery keeps the old data and writes a copy, so after a loss of the quorum, etcd would stay down until there is room.", "Run `quorumd status`, which names the directory, and the size of archived data. Delete archives that you no longer need, or give the instances a larger disk.")
 
 	StateLost = warning("StateLost", Lasting|Outage, firstSteps, "the saved state is lost, and the agent cannot write it again[: {error}]", decide("Make state_dir writable before this agent or etcd stops", "")).
@@ -137,7 +137,7 @@ const runsEtcd = "{node} runs etcd {name}"
 // Reboots do not happen, or happen without the lock.
 var (
 	RebootDidNotHelp = warning("RebootDidNotHelp", 0, nothingReboots,
-		"{name} requires a reboot again ({text}), although this machine has rebooted for it", decide("Find out why the reboot did not help; to reboot once more", rebootOnce))
+		"{name} requires a reboot again[ ({text})], although this machine has rebooted for it", decide("Find out why the reboot did not help; to reboot once more", rebootOnce))
 	ClientRepeats = RebootDidNotHelp.or("a reboot is requested through FleetLock again, although the last one has left the machine at {name}",
 		decide("Find out why with rpm-ostree status; to allow one more attempt", rebootOnce))
 	ScheduledEvent = warning("ScheduledEvent", 0, nothingReboots, "{text}: EC2 will not wait for the lock", decide("Replace {this instance} before that time", given)).

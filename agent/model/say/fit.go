@@ -103,7 +103,7 @@ func (p piece) shortForms() (all []string) {
 	case p.kind == failure && gist(p.words) != "":
 		return []string{gist(p.words)}
 	case p.kind != node:
-		return beginnings(p.words)
+		return shortSentences(p.words)
 	case len(p.names) < 2:
 		return []string{aNode}
 	}

@@ -153,7 +153,7 @@ func TestFullSummary(t *testing.T) {
 		"Wait until the agents have defragmented":                                         func(n *fullNode) { rulestest.ChangeHealth(&n.v, func(h *model.Health) { h.DBInUse /= 2 }) },
 		"older revisions: ETCDCTL_ENDPOINTS=https://1:2379 quorumd etcdctl compaction 50": func(n *fullNode) { defragmented(n, 1) },
 		"live data fills the quota: after a compaction and a defragmentation, ":           func(n *fullNode) { defragmented(n, 50) },
-		"of i-1 has 101.7 MB of 104.9 MB; Delete keys":                                    func(n *fullNode) { defragmented(n, 50) },
+		"of i-2 has 104.9 MB of 104.9 MB; Delete keys":                                    func(n *fullNode) { defragmented(n, 50) },
 		"i-3 cannot be defragmented: no room":                                             func(n *fullNode) { rulestest.PublishSpace(&n.v, model.SpaceReport{Err: "no room"}, "i-3") },
 		"on i-3, the agent does not respond":                                              func(n *fullNode) { delete(n.v.Peers, "i-3") },
 		"no database is full any more":                                                    func(n *fullNode) { rulestest.FillDatabases(&n.v, 60, 60, 60) },

@@ -34,6 +34,9 @@ func renamed(text say.Text, length int) say.Text {
 	return rename(text.Tree()).Text()
 }
 
+// remarks matches the parts of a main cause that make room for long names.
+var remarks = regexp.MustCompile(`^live data .* defragmentation, |, and on i-\d, .*`)
+
 // TestFirstLineOfEachSituation checks that the first line fits, and keeps each word of the main cause. A name in a finished
 // sentence is only a word, so one that fills the whole line leaves no short form.
 func TestFirstLineOfEachSituation(t *testing.T) {
@@ -50,8 +53,11 @@ func TestFirstLineOfEachSituation(t *testing.T) {
 				t.Errorf("%s with names of %d characters has a gap: %s", name, length, line)
 			}
 			cause, _, _ := strings.Cut(d.Summary.Cause, "; ")
+			if length > 19 {
+				cause = remarks.ReplaceAllString(cause, "")
+			}
 			for _, words := range regexp.MustCompile(`\bi-\d\b(, | and | reports: )?`).Split(cause, -1) {
-				if nameWasWord := length > room && hasNameInDetail(d.Summary.Line().Tree()); !strings.Contains(line, words) && !nameWasWord {
+				if nameWasWord := length > room && hasDetail(d.Summary.Line().Tree()); !strings.Contains(line, words) && !nameWasWord {
 					t.Errorf("%s with names of %d characters lacks %q: %s", name, length, words, line)
 				}
 			}
@@ -59,8 +65,8 @@ func TestFirstLineOfEachSituation(t *testing.T) {
 	}
 }
 
-func hasNameInDetail(t say.Tree) bool {
-	return t.Kind == "detail" && strings.Contains(t.Text().String(), "i-") || slices.ContainsFunc(t.Values, hasNameInDetail)
+func hasDetail(t say.Tree) bool {
+	return t.Kind == "detail" || slices.ContainsFunc(t.Values, hasDetail)
 }
 
 // sevenVoters adds four healthy voters to the cluster.
