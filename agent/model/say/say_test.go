@@ -123,8 +123,8 @@ func TestFit(t *testing.T) {
 		{Detail("writing the data of cluster 9: make directory /" + strings.Repeat("x", 99) + ": a file with this name exists"), 70, "writing the data of cluster 9: a file with this name exists"},
 		{fails("the volume of the data is not mounted: mount it and try again"), 60, "n1 cannot start (the volume of the data is not mounted)"},
 		{Detail(oldCA), 90, "the node still accepts the old CA"},
-		{Detail(`the unit runs with "a; b" (x: y; z) and fails; correct it`), 50, `the unit runs with "a; b" (x: y; z) and fails`},
-		{Detail("n1 cannot start etcd (open /" + strings.Repeat("x", 99) + "); n2 is off"), 50, "n1 cannot start etcd"},
+		{Detail(`the unit runs with "a; b" (x: y; z) and fails; correct it`), 45, `the unit runs with "a; b" (x: y; z) and fails`},
+		{Detail("n1 cannot start etcd (open /" + strings.Repeat("x", 99) + "); n2 is off"), 50, "n1 cannot start etcd; n2 is off"},
 		{Phrase("[{node} reports: ]etcd does not start[ ({error})]").With(Node("etcd"), Error("no disk")), 35, "etcd reports: etcd does not start"},
 		{Detail("the disk of " + first + " and " + second + " is full"), 80, TooLong},
 	} {
