@@ -11,7 +11,9 @@ type View struct {
 	Now time.Time
 	// Started is when this agent process began to observe.
 	Started time.Time
-	Self    Self
+	// Examines is set for quorumd doctor, which observes only once.
+	Examines bool
+	Self     Self
 
 	// Lifecycle is the target lifecycle state from instance metadata.
 	Lifecycle Fact[Target]

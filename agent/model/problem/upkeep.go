@@ -88,7 +88,7 @@ var (
 				explained("A node cannot read its backup key, or lacks the key of the newest backups. It could not restore them. Without any key, it uploads nothing. Or it has no encryption, and its store is new and remote.", "Add the key to the file or the parameter in that node's `backup.encryption`, and keep the keys that are already there. The agent reads it within a minute. For a new store, turn encryption on or set `backup.allow_plain_text`, and restart the agents.")
 	BackupNeedsChoice = BackupKeyMissing.or("{node} makes no backups, because each reader of its new store would get all data", decide("Turn encryption on (docs/encryption.md), or set backup.allow_plain_text", ""))
 	BackupKeyDiffers  = BackupKeyMissing.or("{node} lacks the key with which {node2} encrypts backups[ ({name})]", BackupKeyMissing.Step)
-	BackupKeyUnread   = BackupKeyMissing.or("{node} cannot read its backup key[: {error}]", BackupKeyMissing.Step)
+	BackupKeyUnread   = BackupKeyMissing.or("{node} cannot read its backup key[: {error}]", decide("Let {node} read the file or the parameter with its key (docs/encryption.md, If a key is missing)", ""))
 	BackupsPlain      = warning("BackupsPlain", Uploads, firstSteps, "{node} does not encrypt its backups, although {node2} does", decide("Give all nodes the same release and backup.encryption", "")).
 				explained("Some nodes encrypt their backups, but another one uploads plain text whenever it makes the backups. It also cannot restore the encrypted ones.", "Give that node this release of quorumd, the key, and the section `backup.encryption` of the others. Then restart its agent.")
 
@@ -111,7 +111,7 @@ var (
 		decide("Free some space or enlarge the disk, and etcd starts again", ""))
 	NoBackupRoom = LowDiskSpace.or("no more backups fit into {text}, because etcd or the system needs the rest of that disk",
 		decide("Free some space or enlarge that disk, or set backup.url to a store on another disk; the backups then continue by themselves", ""))
-	NoRecoverySpace = warning("NoRecoverySpace", 0, diskFull, "{text}; after a loss of the quorum, etcd would stay down", decide("Free some space or enlarge the disk", "")).
+	NoRecoverySpace = warning("NoRecoverySpace", 0, diskFull, "{text}[; after a loss of the quorum, etcd would stay down]", decide("Free some space or enlarge the disk", "")).
 			explained("The file system of etcd's data directory has less free space than the size of the database plus 128 MB. A recovery keeps the old data and writes a copy, so after a loss of the quorum, etcd would stay down until there is room.", "Run `quorumd status`, which names the directory, and the size of archived data. Delete archives that you no longer need, or give the instances a larger disk.")
 
 	StateLost = warning("StateLost", Lasting|Outage, firstSteps, "the saved state is lost, and the agent cannot write it again[: {error}]", decide("Make state_dir writable before this agent or etcd stops", "")).
@@ -137,7 +137,7 @@ const runsEtcd = "{node} runs etcd {name}"
 // Reboots do not happen, or happen without the lock.
 var (
 	RebootDidNotHelp = warning("RebootDidNotHelp", 0, nothingReboots,
-		"{name} requires a reboot again ({text}), although this machine has rebooted for it", decide("Find out why the reboot did not help; to reboot once more", rebootOnce))
+		"{name} requires a reboot again[ ({text})], although this machine has rebooted for it", decide("Find out why the reboot did not help; to reboot once more", rebootOnce))
 	ClientRepeats = RebootDidNotHelp.or("a reboot is requested through FleetLock again, although the last one has left the machine at {name}",
 		decide("Find out why with rpm-ostree status; to allow one more attempt", rebootOnce))
 	ScheduledEvent = warning("ScheduledEvent", 0, nothingReboots, "{text}: EC2 will not wait for the lock", decide("Replace {this instance} before that time", given)).
