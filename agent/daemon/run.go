@@ -30,6 +30,7 @@ import (
 	"github.com/quorumd/quorumd/agent/member/platform"
 	"github.com/quorumd/quorumd/agent/member/rollback"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/status/events"
 	"github.com/quorumd/quorumd/agent/status/eventsync"
 	"github.com/quorumd/quorumd/agent/tls/cachange"
 	"github.com/quorumd/quorumd/agent/tls/certs"
@@ -102,6 +103,8 @@ type node struct {
 	configFile string
 	files      *rollback.Watch // nil without configFile
 
+	downtime events.Downtime
+
 	ports      *portKeeper
 	ownersURLs func() []string // see [Sources]
 	manifest   func() model.Manifest
@@ -156,6 +159,7 @@ func (n *node) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	n.keepPulse(ctx, g)
 	g.Go(func() error { return n.yieldPorts(ctx) })
 	g.Go(func() error { return n.waitAndRun(ctx, g, rec, left) })
 	g.Go(func() error {

@@ -68,6 +68,7 @@ func (o Options) changesWithRestore() bool {
 // chosenData describes the snapshot for the saved phase.
 func (r *Restore) chosenData(ctx context.Context) *record.RestoredData {
 	d := &record.RestoredData{Selection: r.options.Selection, Content: r.Job.Source, Revision: r.Contents.Revision, DropLeases: r.Job.DropLeases, KeepLeases: r.options.KeepLeases}
+	d.Until = model.LastOf(r.Backup.Time, model.LastOf(r.Replayed.Base.Time, r.Replayed.At.Time))
 	if m := r.options.Moment; m != nil {
 		d.Time = m.Time
 	}

@@ -111,6 +111,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 	}
 	if v.Members.Ever() {
 		s.Members = fromMembers(v.Members.Value, v.Health, d.Verify.Findings)
+		s.Database = fromDatabase(v)
 		s.addChanges(v)
 	}
 	if v.Lock.Ever() {

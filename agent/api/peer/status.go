@@ -62,6 +62,8 @@ type Status struct {
 	Members *Members `json:"members"`
 	Lock    *Lock    `json:"lock"`
 	Backups *Backups `json:"backups,omitempty"`
+	// Database is missing until a member has reported its size.
+	Database *Database `json:"database,omitempty"`
 	// Breaks are the times at which the data went back under this cluster's id. The oldest is first.
 	Breaks []model.Break `json:"breaks,omitempty"`
 	// OpenRecoveries wait for quorumd accept-loss. The newest is first.

@@ -107,7 +107,7 @@ func New(opts Options, deps Deps) *Agent {
 		opts.Metrics = prometheus.NewRegistry()
 	}
 	if opts.Events == nil {
-		opts.Events = events.NewRecorder(opts.Policy.Role, nil, events.Memory{}, opts.Log)
+		opts.Events = events.NewRecorder(opts.Policy.Role, events.RecorderState{}, events.Downtime{}, opts.Log)
 	}
 	if opts.Poll <= 0 {
 		opts.Poll = time.Second

@@ -12,7 +12,12 @@ import (
 type Event struct {
 	Time time.Time `json:"time"`
 	Text string    `json:"text"`
-	// State is set only for an outage, and for the present state of the cluster.
+	// The present state has no Kind, and a running event has not Ended.
+	Kind    events.Kind    `json:"kind,omitempty"`
+	Node    string         `json:"node,omitempty"`
+	Ended   time.Time      `json:"ended,omitzero"`
+	Outcome events.Outcome `json:"outcome,omitempty"`
+	// State is set only for an outage, a risk, and for the present state of the cluster.
 	State model.ClusterState `json:"state,omitempty"`
 }
 
@@ -25,9 +30,12 @@ func (a *Agent) Timeline(public bool) []Event {
 		if public {
 			e.Detail, e.Result = "", ""
 		}
-		entry := Event{Time: e.Time, Text: e.Text()}
-		if e.Kind == events.Outage {
+		entry := Event{Time: e.Time, Text: e.Text(), Kind: e.Kind, Node: e.Subject(), Ended: e.Ended, Outcome: e.Outcome}
+		switch e.Kind {
+		case events.Outage:
 			entry.State = model.ClusterDown
+		case events.Risk:
+			entry.State = model.ClusterAtRisk
 		}
 		all = append(all, entry)
 	}

@@ -73,6 +73,8 @@ type RestoredData struct {
 	// Selection is how the command has named the data. Time is the moment that --time has meant then, or zero.
 	Selection string    `json:"selection"`
 	Time      time.Time `json:"time,omitzero"`
+	// Until is the time of the data's last write or snapshot. It is zero for a file.
+	Until time.Time `json:"until,omitzero"`
 	// Content identifies the data, however it is named.
 	Content    string           `json:"content"`
 	Revision   int64            `json:"revision"`

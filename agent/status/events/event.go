@@ -25,7 +25,7 @@ type Event struct {
 	Kind Kind   `json:"kind"`
 	Beginning
 	End
-	// Settled marks the account of an outage that the journals have. No later account changes it.
+	// Settled marks the account of a watched event that the journals have. No later account changes it.
 	Settled bool `json:"settled,omitempty"`
 }
 
@@ -71,14 +71,21 @@ const (
 	Outage          Kind = "outage"
 	Disconnection   Kind = "disconnection"
 	Access          Kind = "access"
+	Absence         Kind = "absence"
+	Risk            Kind = "risk"
+	BackupFailure   Kind = "backup-failure"
 )
 
 // Kinds returns the kinds that this release reports.
 func Kinds() []Kind {
-	return []Kind{Join, Leave, Removal, Reboot, Lock, Pause, Election, Change, Defragmentation, Repair, Recovery, Restore, RestoreTest, Loss, Outage, Disconnection, Access}
+	return []Kind{Join, Leave, Removal, Reboot, Lock, Pause, Election, Change, Defragmentation, Repair, Recovery, Restore, RestoreTest, Loss, Outage, Disconnection, Access,
+		Absence, Risk, BackupFailure}
 }
 
-// Cause says in one word why an event has begun. An outage has a [model.Reason] instead of these.
+// IsWatched reports whether each agent gives its own account of an event of this kind.
+func (k Kind) IsWatched() bool { return k == Outage || k == Absence || k == Risk || k == BackupFailure }
+
+// Cause says in one word why an event has begun. An outage, a risk and a failure of the backups can have a [model.Reason] instead.
 type Cause string
 
 // The causes.
@@ -110,6 +117,10 @@ const (
 	FinalBackup      Cause = "final-backup"
 	DataWentBack     Cause = "data-went-back"
 	Schedule         Cause = "schedule"
+	Crash            Cause = "crash"
+	Planned          Cause = "planned"
+	Unplanned        Cause = "unplanned"
+	MachinesDown     Cause = "machines-down"
 )
 
 // Outcome says in one word how an event has ended.
@@ -128,7 +139,7 @@ const (
 func (e End) IsRunning() bool { return e.Outcome == Running }
 
 // IsComplete reports whether an event is ready for the journal.
-func (e Event) IsComplete() bool { return !e.IsRunning() && (e.Kind != Outage || e.Settled) }
+func (e Event) IsComplete() bool { return !e.IsRunning() && (!e.Kind.IsWatched() || e.Settled) }
 
 // Took returns how long an event has taken, or has been running, in whole seconds.
 func (e Event) Took(now time.Time) time.Duration {

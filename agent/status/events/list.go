@@ -56,7 +56,7 @@ func (l List) index(e Event) int {
 
 // overlap recognizes the events that have no common id, because each node sees them begin at another moment.
 func overlap(a, b *Event) bool {
-	isPeriod := a.Kind == Outage || a.Kind == Loss
+	isPeriod := a.Kind == Loss || a.Kind.IsWatched() && (a.Kind != Absence || a.Member == b.Member)
 	return isPeriod && a.Time.Before(b.Ended) && b.Time.Before(a.Ended)
 }
 

@@ -33,6 +33,8 @@ type Memory struct {
 // RecorderState is what must be stored, and whether etcd can take it.
 type RecorderState struct {
 	Events List
+	// Open has the periods that this node watches, and shares at their end.
+	Open   List
 	Memory Memory
 	Etcd   Etcd
 }
@@ -63,13 +65,19 @@ type Recorder struct {
 	members memberHistory
 	service service
 	work    work
+
+	downtime Downtime
+	// ownAbsence is zero unless this agent has started after one.
+	ownAbsence Beginning
+	// wasSafe reports whether this agent has seen the cluster without a risk.
+	wasSafe bool
 }
 
 // NewRecorder continues with what the last agent has saved, which can be nothing.
-func NewRecorder(role model.Role, saved List, m Memory, log *slog.Logger) *Recorder {
-	r := &Recorder{log: log, role: role, before: m, changed: make(chan struct{}), waits: map[string]wait{}}
-	r.state.Memory, r.state.Memory.Stopped = m, time.Time{}
-	r.setEvents(saved)
+func NewRecorder(role model.Role, saved RecorderState, down Downtime, log *slog.Logger) *Recorder {
+	r := &Recorder{log: log, role: role, before: saved.Memory, downtime: down, changed: make(chan struct{}), waits: map[string]wait{}}
+	r.state.Memory, r.state.Memory.Stopped, r.state.Open = saved.Memory, time.Time{}, saved.Open
+	r.setEvents(saved.Events)
 	return r
 }
 
@@ -80,15 +88,18 @@ func (r *Recorder) State() (RecorderState, <-chan struct{}) {
 	return r.state, r.changed
 }
 
-// Shown returns the events with the present outage. That one is not shared before its end, because this node can be
-// the only one without a connection.
+// Shown returns the events with the present outage and the open periods. Those are not shared before their end, because
+// this node can be the only one without a connection. It lacks each removal that a later report has explained.
 func (s RecorderState) Shown() List {
+	all := slices.DeleteFunc(s.Events.With(s.Open...), func(e Event) bool {
+		return e.Kind == Removal && e.Cause == UnknownCause && slices.ContainsFunc(s.Events, func(known Event) bool { return explainsRemoval(known, e) })
+	})
 	if s.Memory.Outage.Time.IsZero() {
-		return s.Events
+		return all
 	}
 	e := newEvent(Outage, s.Memory.Outage)
 	e.Result = "this is the view of one node"
-	return s.Events.With(e)
+	return all.With(e)
 }
 
 // Learn adds the events from another place.
@@ -116,12 +127,14 @@ func (r *Recorder) Decided(v *model.View, d *model.Decision) {
 			r.watchElection()
 			r.watchData()
 			r.watchService(d.Summary)
+			r.watchPeriods(d)
+			r.findUnseenOutage()
 		}
 		r.beginAction(d)
 		for _, e := range r.running {
 			r.watchEnd(e, d)
 		}
-		r.settleOutages()
+		r.settle()
 		r.state.Etcd = r.etcd(d.Summary)
 		maps.DeleteFunc(r.waits, func(_ string, w wait) bool { return w.view != v })
 	})
@@ -138,7 +151,7 @@ func (r *Recorder) update(change func()) {
 	defer r.mu.Unlock()
 	old := r.state
 	change()
-	if old.Memory != r.state.Memory || old.Etcd != r.state.Etcd {
+	if old.Memory != r.state.Memory || old.Etcd != r.state.Etcd || !slices.Equal(old.Open, r.state.Open) {
 		r.notify()
 	}
 }
@@ -199,10 +212,18 @@ type wait struct {
 
 // hasLasted reports whether each decision has had a condition for so long that no other report is on its way.
 func (r *Recorder) hasLasted(condition string) bool {
+	return r.v.Now.Sub(r.lastsSince(condition)) >= reportWithin
+}
+
+// lastsSince returns since when each decision has had a condition.
+func (r *Recorder) lastsSince(condition string) time.Time {
 	since := model.FirstOf(r.waits[condition].since, r.v.Now)
 	r.waits[condition] = wait{since, r.v}
-	return r.v.Now.Sub(since) >= reportWithin
+	return since
 }
+
+// isAhead reports whether a time comes from a clock that was wrong.
+func (r *Recorder) isAhead(t time.Time) bool { return t.After(r.v.Now) }
 
 // own returns an event of this node.
 func (r *Recorder) own(kind Kind, at time.Time, cause Cause, detail string) Event {

@@ -107,7 +107,11 @@ func (r *Recorder) Acted(action model.Action, at time.Time, err error) {
 		case model.CompleteHook:
 			r.completedHook(at)
 		case model.EndRestartRequest:
-			if act.Result.State == model.RequestFailed {
+			switch {
+			case act.Result.State != model.RequestFailed || act.Result.Instance != r.v.Self.Instance:
+			case r.record().Terminating != nil:
+				endWork(Change, UnknownOutcome, act.Result.Err)
+			default:
 				endWork(Change, Failed, act.Result.Err)
 			}
 		case model.RelieveLeader:
@@ -138,7 +142,7 @@ func (r *Recorder) outcomeOfWork(e Event, d *model.Decision) (Outcome, string) {
 			return Done, "the node has joined again"
 		}
 	case member != e.Member:
-		return Failed, "the member was replaced"
+		return UnknownOutcome, "the member was replaced"
 	case serves:
 		return Done, ""
 	}

@@ -55,18 +55,36 @@ func causeOfRecovery(rec *model.Recovery) Cause {
 	return QuorumLost
 }
 
+// RestoredData describes the work of quorumd restore.
+type RestoredData struct {
+	Cluster model.ClusterID
+	At      time.Time
+	Detail  string
+	// StoppedAgent is false next to an owner of etcd.
+	StoppedAgent bool
+	// LastWrite is the time of the data if it replaces a cluster, and otherwise zero.
+	LastWrite time.Time
+}
+
 // Restored records that a cluster serves which an operator has restored on this node. It can be repeated.
-func (r *Recorder) Restored(cluster model.ClusterID, at time.Time, data string, stoppedAgent bool) {
+func (r *Recorder) Restored(data RestoredData) {
 	r.update(func() {
-		e := r.own(Restore, at, Operator, data)
-		e.ID = NewID(Restore, cluster.String())
+		at := model.FirstOf(data.At, r.v.Now) // the clock can have been ahead
+		e := r.own(Restore, at, Operator, data.Detail)
+		e.ID = NewID(Restore, data.Cluster.String())
 		if _, known := r.state.Events.Find(e); known {
 			return
 		}
-		r.add(ended(e, at, Done, "the new cluster is "+cluster.String()))
-		if servedOld := r.before.HasServed && r.before.Cluster != cluster; servedOld && stoppedAgent && !r.before.Stopped.IsZero() {
-			outage := newEvent(Outage, Beginning{Time: r.before.Stopped, Cause: Operator})
-			r.add(ended(outage, cmp.Or(r.service.since, r.v.Now), Done, "etcd was stopped for a restore"))
+		r.add(ended(e, at, Done, "the new cluster is "+data.Cluster.String()))
+		b, result := Beginning{Time: r.before.Stopped, Cause: Operator}, stoppedForRestore
+		if servedOld := r.before.HasServed && r.before.Cluster != data.Cluster; !servedOld || b.Time.IsZero() {
+			if data.LastWrite.IsZero() {
+				return
+			}
+			b, result = Beginning{Time: r.lastSignOfLife(data.LastWrite, at), Cause: AllMembersLost, Detail: noneLeft}, ""
+		}
+		if back := cmp.Or(r.service.since, r.v.Now); data.StoppedAgent && b.Time.Before(back) {
+			r.add(ended(newEvent(Outage, b), back, Done, result))
 		}
 	})
 }
@@ -80,6 +98,6 @@ func (r *Recorder) Tested(t model.RestoreTest) {
 
 func (r *Recorder) wasReplacedSince(t time.Time) bool {
 	return slices.ContainsFunc(r.state.Events, func(e Event) bool {
-		return (e.Kind == Recovery || e.Kind == Restore) && e.Time.After(t)
+		return (e.Kind == Recovery || e.Kind == Restore) && e.Time.After(t) && !r.isAhead(e.Time)
 	})
 }

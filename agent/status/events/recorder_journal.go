@@ -18,9 +18,9 @@ func (r *Recorder) logEnded(earlier List) {
 	}
 }
 
-// settleOutages waits until no other account has replaced this one for a while, so that all journals get the same id.
+// settle waits until no other account has replaced this one for a while, so that all journals get the same id.
 // The nodes merge their accounts in etcd, so the wait begins again after the next outage.
-func (r *Recorder) settleOutages() {
+func (r *Recorder) settle() {
 	if r.service.since.IsZero() {
 		return
 	}

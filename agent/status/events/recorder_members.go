@@ -69,6 +69,11 @@ func (r *Recorder) removal(act model.RemoveMember) Event {
 		}
 		return memberEvent(Removal, act.Cluster, b)
 	}
+	repair := func(cause Cause, detail string) Event {
+		e := r.own(Repair, r.v.Now, cause, detail)
+		e.Member = act.Member // a node with a new disk does not remember it
+		return e
+	}
 	switch act.Why {
 	case model.RemovedLeaving:
 		if e, known := r.ownRunning(Leave); known {
@@ -77,11 +82,11 @@ func (r *Recorder) removal(act model.RemoveMember) Event {
 		return r.leave(r.v.Now, string(r.v.Lifecycle.Value)) // the node could not save its notice
 	case model.RemovedToRejoin:
 		if r.record().Data.Repair.Member == act.Member {
-			return r.own(Repair, r.v.Now, WrongData, "the member's data differed from that of the majority")
+			return repair(WrongData, "the member's data differed from that of the majority")
 		}
-		return r.own(Repair, r.v.Now, Operator, "quorumd rejoin")
+		return repair(Operator, "quorumd rejoin")
 	case model.RemovedVolumeReplaced, model.RemovedDataLost:
-		return r.own(Repair, r.v.Now, LostData, act.Why)
+		return repair(LostData, act.Why)
 	case model.RemovedByOperator:
 		return byOthers(Operator)
 	case model.RemovedTerminated:
@@ -159,8 +164,12 @@ func (r *Recorder) reportUnexplained(e Event) bool {
 }
 
 func explains(known, change Event) bool {
+	return known.ID == change.ID || change.Kind == Removal && explainsRemoval(known, change)
+}
+
+func explainsRemoval(known, removal Event) bool {
 	removes := known.Kind == Leave && known.Outcome != Canceled || replacesMember(known)
-	return known.ID == change.ID || change.Kind == Removal && known.Member == change.Member && removes
+	return removes && known.Member == removal.Member
 }
 
 func replacesMember(e Event) bool {

@@ -37,7 +37,10 @@ func (r *Recorder) ServesSince() time.Time {
 func (r *Recorder) watchService(s model.Summary) {
 	now, m := r.v.Now, &r.state.Memory
 	if r.service.decided.IsZero() {
-		r.beginWithMachine()
+		r.beginOwnAbsence()
+		if !m.Outage.Time.IsZero() {
+			r.service.longest = now.Sub(m.Outage.Time)
+		}
 	} else if now.Sub(r.service.decided) > blindAfter {
 		r.service.since = time.Time{}
 	}
@@ -49,19 +52,6 @@ func (r *Recorder) watchService(s model.Summary) {
 	m.HasServed = m.Member != 0
 	if !m.Outage.Time.IsZero() && (r.hasLasted("service") || r.hasHeardVoters()) {
 		r.endOutage()
-	}
-}
-
-// beginWithMachine counts the reboot of the only voter as an outage. No agent could see it.
-func (r *Recorder) beginWithMachine() {
-	m, voters := &r.state.Memory, r.record().Voters
-	wasAlone := m.HasServed && len(voters) == 1 && voters[0].Member == m.Member
-	wasShutDown := r.before.Boot != r.v.Self.Boot && !r.before.Stopped.IsZero()
-	if wasAlone && wasShutDown && m.Outage.Time.IsZero() {
-		m.Outage = Beginning{Time: r.before.Stopped, Cause: Cause(model.Rebooting), Detail: "the machine of the only voter was down"}
-	}
-	if !m.Outage.Time.IsZero() {
-		r.service.longest = r.v.Now.Sub(m.Outage.Time)
 	}
 }
 
@@ -90,23 +80,29 @@ func (r *Recorder) withoutService(s model.Summary) {
 	}
 	m.Outage = Beginning{Time: cmp.Or(m.Outage.Time, r.service.lost), Cause: cause, Detail: detail}
 	if !m.HasServed {
-		m.Outage.Time = r.lastSignOfLife(rec.Recovery.Snapshot)
-		m.Outage.Detail = "no member was left to see it begin, so this is the last time at which etcd is known to have served"
+		m.Outage.Time = model.FirstOf(r.lastSignOfLife(rec.Recovery.Snapshot.Until(), now), r.service.lost)
+		m.Outage.Detail = noneLeft
 	}
 	if isRecovering && rec.Recovery.Snapshot.Final {
 		m.Outage.Cause, m.Outage.Detail = Cause(model.ScalingToZero), "the last voter has ended with a final backup"
 	}
 }
 
-// lastSignOfLife returns the time of the last write or event of a cluster whose members are all gone.
-func (r *Recorder) lastSignOfLife(backup model.StoredSnapshot) time.Time {
-	last := backup.Until()
+const (
+	noneLeft          = "no member was left to see it begin, so this is the last time at which etcd is known to have served"
+	stoppedForRestore = "etcd was stopped for a restore"
+)
+
+// lastSignOfLife returns the time of the last write or event of a cluster whose members were all gone at a time.
+func (r *Recorder) lastSignOfLife(lastWrite, gone time.Time) time.Time {
+	last := lastWrite
 	for _, e := range r.state.Events {
-		if e.Outcome == Done && !r.isOwn(e) {
+		isOfNewNode := r.isOwn(e) && !e.Time.Before(r.state.Memory.Since)
+		if e.Outcome == Done && !isOfNewNode && e.Ended.Before(gone) {
 			last = model.LastOf(last, e.Ended)
 		}
 	}
-	return model.FirstOf(last, r.service.lost)
+	return last
 }
 
 // hasHeardVoters reports whether the agent of each other voter has responded since the end of the outage.

@@ -70,14 +70,19 @@ func (r *Recorder) reportBoot(oldBoot string) {
 	}) {
 		return
 	}
-	e := r.own(Reboot, cmp.Or(r.before.Stopped, r.v.Started), UnknownCause, "the machine was shut down without the lock")
-	if lock, held := r.ownRunning(Lock); held {
+	down := r.lastDowntime()
+	back := cmp.Or(down.Back, r.v.Started)
+	e := r.own(Reboot, cmp.Or(down.From, back), UnknownCause, "the machine was shut down without the lock")
+	switch lock, held := r.ownRunning(Lock); {
+	case down.Crash:
+		e.Cause, e.Detail = Crash, "the machine stopped without a shutdown, as in a crash or a power cut"
+	case held:
 		e.Cause, e.Detail = Operator, lock.Detail
-	} else if r.before.Stopped.IsZero() {
-		e.Detail = "the agent saw no shutdown, as after a crash or a power cut; this is the time of its return"
+	case down.From.IsZero():
+		e.Detail = "no agent has seen the machine go down, so this is the time of its return"
 	}
 	e.Boot = oldBoot
-	r.end(e, Done, runs(r.v.Self.OS))
+	r.add(ended(e, back, Done, runs(r.v.Self.OS)))
 }
 
 func runs(system string) string {

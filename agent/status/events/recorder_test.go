@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -20,6 +21,10 @@ type node struct {
 	summary model.Summary
 	others  model.Peer
 	journal bytes.Buffer
+	// health has the other members.
+	health   map[model.MemberID]model.Fact[model.Health]
+	warnings []model.Warning
+	saved    time.Time
 }
 
 func newNode() *node {
@@ -28,11 +33,11 @@ func newNode() *node {
 	v.Now, v.Self = time.Unix(1e9, 0), model.Self{Instance: "i-a", Boot: "1"}
 	v.Members.Value = model.MemberList{Cluster: 7}
 	for id := model.MemberID(0xa); id <= 0xc; id++ {
-		v.Members.Value.Members = append(v.Members.Value.Members, model.Member{ID: id, Name: "i-" + id.String(), PeerURLs: []string{"u"}})
+		v.Members.Value.Members = append(v.Members.Value.Members, model.Member{ID: id, Name: "i-" + id.String(), PeerURLs: []string{"u"}, ClientURLs: []string{"u"}})
 	}
 	v.Record = model.Record{Instance: "i-a", Member: 0xa, Cluster: 7, Voters: model.VotersOf(v.Members.Value)}
 	n.others = model.Peer{Boot: "1", ServesSince: v.Now, Opinion: model.Opinion{State: model.ClusterOK}}
-	n.Recorder = NewRecorder(model.RoleMember, nil, Memory{}, slog.New(slog.NewTextHandler(&n.journal, nil)))
+	n.Recorder = NewRecorder(model.RoleMember, RecorderState{}, Downtime{}, slog.New(slog.NewTextHandler(&n.journal, nil)))
 	n.wait(60)
 	return n
 }
@@ -43,14 +48,14 @@ func (n *node) decide(act model.Action) {
 	v := n.view
 	v.Members.At, v.Lock.At = v.Now, v.Now
 	v.Health = map[model.MemberID]model.Fact[model.Health]{v.Record.Member: model.Observed(model.Health{Serves: n.summary.State.Serves()}, v.Now)}
-	v.Health[0xb] = model.Fact[model.Health]{At: time.Unix(1e9, 0), Err: "timeout"}
+	maps.Copy(v.Health, n.health)
 	v.Peers = map[model.InstanceID]model.Fact[model.Peer]{}
 	for _, m := range v.Members.Value.Members {
 		if m.Name != "i-a" {
 			v.Peers[model.InstanceID(m.Name)] = model.Observed(n.others, v.Now)
 		}
 	}
-	n.Decided(&v, &model.Decision{Action: act, Summary: n.summary})
+	n.Decided(&v, &model.Decision{Action: act, Summary: n.summary, Warnings: n.warnings, SavedUntil: n.saved})
 }
 
 func (n *node) wait(seconds int) {
@@ -77,10 +82,12 @@ func (n *node) holds(id model.InstanceID, reason model.LockReason, why string) {
 func (n *node) release() { n.view.Lock.Value.Holders = nil }
 
 // restart stops the agent, and starts the next one a minute later.
-func (n *node) restart(boot string) {
+func (n *node) restart(boot string) { n.restartAfter(boot, Downtime{}) }
+
+func (n *node) restartAfter(boot string, d Downtime) {
 	s, _ := n.State()
 	s.Memory.Stopped, n.view.Now, n.view.Self.Boot = n.view.Now, n.view.Now.Add(time.Minute), boot
-	n.Recorder = NewRecorder(n.role, s.Events, s.Memory, n.log)
+	n.view.Started, n.Recorder = n.view.Now, NewRecorder(n.role, s, d, n.log)
 	n.wait(1)
 }
 
@@ -95,12 +102,14 @@ func (n *node) notice(target string) {
 	n.wait(1)
 }
 
-var stories = []struct {
+type story struct {
 	name string
 	play func(*node)
 	// want has the beginning of the text of each event.
 	want []string
-}{
+}
+
+var stories = []story{
 	{"idle, also across a restart", func(n *node) { n.restart("1") }, nil},
 	{"Spot notice", func(n *node) {
 		n.notice("Spot:terminate")
@@ -115,6 +124,7 @@ var stories = []struct {
 		n.without(0xa)
 	}, []string{"leave on i-a (cause: termination), canceled", "leave on i-a (cause: termination), done"}},
 	{"the response to a removal is lost", func(n *node) {
+		n.health = map[model.MemberID]model.Fact[model.Health]{0xb: {At: time.Unix(1e9, 0), Err: "timeout"}}
 		n.act(model.RemoveMember{Cluster: 7, Member: 0xb, Instance: "i-b", Why: model.RemovedTerminated}, errors.New("timeout"))
 		n.without(0xb)
 	}, []string{"removal on i-b (cause: instance-gone), done after 1s: instance terminated; its etcd last responded at 2001-09-09T01:46:40Z"}},
@@ -136,7 +146,7 @@ var stories = []struct {
 		n.act(model.Reboot{}, nil)
 		n.restart("2")
 		n.release()
-	}, []string{"reboot on i-a (cause: update), done after 1m4s: update-engine: update 4487.0.0"}},
+	}, []string{"reboot on i-a (cause: update), done after 1m4s: update-engine: update 4487.0.0", "absence on i-a (cause: planned), done after 1m1s"}},
 	{"the reboot of an earlier release", func(n *node) {
 		n.holds("i-b", model.LockForReboot, "an operator: new disk: sdb")
 		n.others.Boot = "2"
@@ -150,13 +160,15 @@ var stories = []struct {
 	}, []string{"reboot on i-b (cause: update), unknown", "removal on i-b"}},
 	{"a reboot by hand under the lock", func(n *node) {
 		n.holds("i-a", model.LockForOperator, "firmware")
+		n.restartAfter("2", Downtime{Boot: "1", From: n.view.Now, Back: n.view.Now.Add(time.Minute)})
+		n.release()
+	}, []string{"lock on i-a (cause: operator), done", "absence on i-a (cause: planned)", "reboot on i-a (cause: operator), done after 1m0s: firmware"}},
+	{"the only voter reboots", func(n *node) {
+		n.alone()
+		n.holds("i-a", model.LockForReboot, "sentinel")
 		n.restart("2")
 		n.release()
-	}, []string{"lock on i-a (cause: operator), done", "reboot on i-a (cause: operator), done after 1m1s: firmware"}},
-	{"the only voter reboots", func(n *node) {
-		n.view.Record.Voters, n.others = n.view.Record.Voters[:1], model.Peer{}
-		n.restart("2")
-	}, []string{"outage (cause: Rebooting), done after 1m1s", "reboot on i-a (cause: unknown), done"}},
+	}, []string{"reboot on i-a (cause: update), done", "absence on i-a (cause: planned)", "outage (cause: Rebooting), done after 1m1s"}},
 	{"a defragmentation fails", func(n *node) { n.act(model.Defragment{}, errors.New("killed")) }, []string{"defragmentation on i-a (cause: free-space), failed"}},
 	{"the agent ends during one", func(n *node) { n.decide(model.Defragment{}); n.restart("1") }, []string{"defragmentation on i-a (cause: free-space), unknown"}},
 	{"a change serves, and then fails", func(n *node) {
@@ -211,7 +223,7 @@ var stories = []struct {
 		for _, n.view.Lock.Value.Pause = range []model.Pause{pause, {}} {
 			n.wait(5)
 		}
-		n.Restored(8, n.view.Now, "a file", false)
+		n.Restored(RestoredData{Cluster: 8, At: n.view.Now, Detail: "a file"})
 		for _, n.view.Lock.Value.Pause = range []model.Pause{pause, {}} {
 			n.wait(9)
 		}
@@ -220,18 +232,18 @@ var stories = []struct {
 		n.others = model.Peer{}
 		n.down(10)
 		n.restart("1")
-		n.Restored(8, n.view.Now, "a file", true)
+		n.Restored(RestoredData{Cluster: 8, At: n.view.Now, Detail: "a file", StoppedAgent: true})
 	}, []string{"outage (cause: NoLeader), done after 1m10s: etcd was stopped for a restore", "restore"}},
 	{"a restore", func(n *node) {
 		n.restart("1")
-		n.Restored(8, n.view.Now, "a file", true)
+		n.Restored(RestoredData{Cluster: 8, At: n.view.Now, Detail: "a file", StoppedAgent: true})
 		n.restart("1")
-		n.Restored(8, n.view.Now, "a file", true)
+		n.Restored(RestoredData{Cluster: 8, At: n.view.Now, Detail: "a file", StoppedAgent: true})
 	}, []string{"outage (cause: operator), done after 1m1s", "restore on i-a (cause: operator), done: a file"}},
 }
 
 func TestStories(t *testing.T) {
-	for _, story := range stories {
+	for _, story := range slices.Concat(stories, periodStories) {
 		t.Run(story.name, func(t *testing.T) {
 			n := newNode()
 			story.play(n)

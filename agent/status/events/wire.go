@@ -69,7 +69,7 @@ type File struct {
 }
 
 // maxLines is above the events of all kinds together.
-const maxLines = 1000
+const maxLines = 2000
 
 // ParseFile reads a file. The name is for the messages.
 func ParseFile(name string, data []byte) (f File) {

@@ -30,6 +30,7 @@ type savedNode struct {
 	Name    string           `json:"cluster_name"`
 	Node    model.InstanceID `json:"node"`
 	events.Memory
+	Open events.List `json:"open,omitempty"`
 }
 
 // disk has what the two files contain.
@@ -51,6 +52,10 @@ func readDisk(dir string) (*disk, error) {
 	return d, err
 }
 
+func (d *disk) state() events.RecorderState {
+	return events.RecorderState{Events: d.file.Events, Open: d.node.Open, Memory: d.node.Memory}
+}
+
 // openDisk ignores what an image has brought along from another cluster or node.
 func openDisk(dir string, self model.Self) *disk {
 	d, err := readDisk(dir)
@@ -70,7 +75,7 @@ func openDisk(dir string, self model.Self) *disk {
 // Saved returns the events in state_dir, and messages about the skipped ones. It needs no agent.
 func Saved(stateDir string) (events.List, []string, error) {
 	d, err := readDisk(stateDir)
-	return events.RecorderState{Events: d.file.Events, Memory: d.node.Memory}.Shown(), d.file.Skipped[:min(len(d.file.Skipped), maxSkipped)], err
+	return d.state().Shown(), d.file.Skipped[:min(len(d.file.Skipped), maxSkipped)], err
 }
 
 // withDisk also saves the time at which the agent's context has ended.
@@ -90,7 +95,7 @@ func (k *Keeper) withDisk(agent context.Context) exchange {
 
 func (d *disk) save(s events.RecorderState) error {
 	file, node := d.file, d.node
-	file.Events, node.Memory = s.Events, s.Memory
+	file.Events, node.Memory, node.Open = s.Events, s.Memory, s.Open
 	if d.foreign || !slices.Equal(file.Events, d.file.Events) {
 		data, err := file.Bytes()
 		if err == nil {
@@ -101,7 +106,7 @@ func (d *disk) save(s events.RecorderState) error {
 		}
 		d.file, d.foreign = file, false
 	}
-	if node == d.node {
+	if node.Memory == d.node.Memory && slices.Equal(node.Open, d.node.Open) {
 		return nil
 	}
 	data, err := json.MarshalIndent(node, "", "  ")
@@ -120,8 +125,13 @@ func (k *Keeper) findRestore(serving model.ClusterID) {
 	switch {
 	case saved.Cluster != serving:
 	case k.HasOwner:
-		k.Recorder.Restored(serving, saved.Since, saved.Command, false)
+		k.Recorder.Restored(events.RestoredData{Cluster: serving, At: saved.Since, Detail: saved.Command})
 	case saved.Data != nil:
-		k.Recorder.Restored(serving, saved.Since, fmt.Sprintf("the data of revision %d, from %s", saved.Data.Revision, saved.Data.Selection), true)
+		data := events.RestoredData{Cluster: serving, At: saved.Since, StoppedAgent: true,
+			Detail: fmt.Sprintf("the data of revision %d, from %s", saved.Data.Revision, saved.Data.Selection)}
+		if saved.Data.Replaces != 0 { // a copy ends no outage
+			data.LastWrite = saved.Data.Until
+		}
+		k.Recorder.Restored(data)
 	}
 }

@@ -70,12 +70,15 @@ func (s inKeys) changesFor(want events.List) (map[string][]byte, error) {
 		}
 	}
 	// Only a stored event pushes out another one. The other nodes do not know the rest, and would undo the deletion.
-	for _, e := range (events.List{}).With(s.events...) {
+	kept := events.List{}.With(s.events...)
+	for _, e := range kept {
 		delete(have, e.ID)
 	}
 	for id, e := range have {
-		// A later release keeps more events of its new kinds, and would write them again.
-		if len(changes) < maxChanges && slices.Contains(events.Kinds(), e.Kind) {
+		// A later release keeps more events of its new kinds, and would write them again. So would a release that does
+		// not know a kind, and therefore cannot see that two accounts are one event.
+		_, isAccount := kept.Find(e)
+		if len(changes) < maxChanges && slices.Contains(events.Kinds(), e.Kind) && (!isAccount || e.Kind == events.Outage || e.Kind == events.Loss) {
 			changes[id] = nil
 		}
 	}

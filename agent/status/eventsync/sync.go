@@ -34,6 +34,7 @@ type Options struct {
 	Role     model.Role
 	HasOwner bool
 	StateDir string
+	Downtime events.Downtime
 	Etcd     Etcd
 	// Store is nil without backups.
 	Store Store
@@ -53,7 +54,7 @@ type Keeper struct {
 // New reads what the last agent has saved.
 func New(o Options) *Keeper {
 	k := &Keeper{Options: o, disk: openDisk(o.StateDir, o.Self), skipped: map[string][]string{}}
-	k.Recorder = events.NewRecorder(o.Role, k.disk.file.Events, k.disk.node.Memory, o.Log)
+	k.Recorder = events.NewRecorder(o.Role, k.disk.state(), o.Downtime, o.Log)
 	k.noteSkipped(onDisk, k.disk.file.Skipped)
 	return k
 }

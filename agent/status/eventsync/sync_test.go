@@ -125,3 +125,16 @@ func TestKeepers(t *testing.T) {
 		}
 	})
 }
+
+// An agent that does not know a kind keeps each account, and would write a deleted one again without end.
+func TestOverlappingAccountsStay(t *testing.T) {
+	var stored inKeys
+	for i := range 2 {
+		stored.events = append(stored.events, events.List{}.With(events.Event{ID: "absence-" + strconv.Itoa(i), Kind: events.Absence,
+			Beginning: events.Beginning{Time: time.Unix(1e8+int64(i), 0), Member: 1}, End: events.End{Ended: time.Unix(1e8+60, 0), Outcome: events.Done}})...)
+	}
+	want := events.List{}.With(stored.events...)
+	if changes, err := stored.changesFor(want); len(want) != 1 || len(changes) != 0 || err != nil {
+		t.Errorf("got %d events, the changes %q and the error %v; want one event, and no change", len(want), changes, err)
+	}
+}

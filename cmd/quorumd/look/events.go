@@ -20,7 +20,8 @@ func EventsCommand(a *cli.App) *cobra.Command {
 		Use:   "events",
 		Short: "Show what has happened to the cluster, and why",
 		Long: `Show the cluster's joins, leaves, removals, reboots, forced elections, changes, repairs,
-recoveries, restores and outages, each with its cause and its outcome. The oldest is first.
+recoveries, restores and outages, and when a member was away, the cluster was at risk, or the
+backups failed. Each event has its cause and its outcome. The oldest is first.
 
 Each member shows the same events, also those from before its own start. While etcd is down,
 or the agent does not run, the command shows what this node knows, with a warning.

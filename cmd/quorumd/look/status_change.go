@@ -61,6 +61,10 @@ func howToApply(lock *peer.Lock) string {
 		if cause, refused := strings.CutPrefix(r.Error, string(model.ChangeUnsafe)+": "); refused && r.State == model.RequestFailed {
 			return "the last restart was refused on " + cli.Clean(r.Instance) + " (" + cli.Clean(cause) + "); when you have corrected the cause, run: " + model.RestartCommand
 		}
+		// The agents store only this text for a member that was lost during its restart. It says nothing about the change.
+		if strings.HasSuffix(r.Error, "had proven the change") && r.State == model.RequestFailed {
+			return "the last restart was interrupted on " + cli.Clean(r.Instance) + "; to continue, run: " + model.RestartCommand
+		}
 		if r.State == model.RequestFailed {
 			return "the last restart has failed on " + cli.Clean(r.Instance) + ", so undo that change on all nodes; to apply a corrected one, run: " + model.RestartCommand
 		}

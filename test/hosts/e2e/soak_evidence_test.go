@@ -54,7 +54,7 @@ func (s *soak) nodes() (all []soakjudge.Node) {
 		ends[e.Instance] = cmp.Or(ends[e.Instance], e.At)
 	}
 	for _, e := range s.Since(0, fakeaws.InService) {
-		all = append(all, soakjudge.Node{Name: e.Instance, InService: soakjudge.Span{From: e.At, To: cmp.Or(ends[e.Instance], time.Now())}})
+		all = append(all, soakjudge.Node{Name: e.Instance, Reads: s.reads.of(e.Instance), InService: soakjudge.Span{From: e.At, To: cmp.Or(ends[e.Instance], time.Now())}})
 	}
 	return all
 }

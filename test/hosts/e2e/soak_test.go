@@ -45,6 +45,7 @@ type soak struct {
 	*Fleet
 	rand    *rand.Rand
 	client  *fleetcheck.Writer
+	reads   reads
 	servers []prometheus
 	dir     string // for the evidence
 
@@ -137,6 +138,7 @@ func newSoak(t *testing.T, deployment, seed string, random *rand.Rand) *soak {
 	s := &soak{Fleet: f, rand: random, dir: dir, shown: map[string]bool{}, founders: map[string]bool{},
 		client: fleetcheck.StartWriter(fleetcheck.WriterConfig{Endpoints: f.Endpoints, Client: f.eagerClient, Prefix: "soak/", Pause: 500 * time.Millisecond})}
 	t.Cleanup(s.client.Stop)
+	s.readEachMember()
 	for i, interval := range []time.Duration{fastInterval, slowInterval} {
 		s.servers = append(s.servers, f.startPrometheus(filepath.Join(deployment, "monitoring"), dir, 9090+i, interval))
 	}

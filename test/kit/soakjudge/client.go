@@ -13,11 +13,11 @@ const (
 )
 
 // Outages returns the periods in which the client could not write.
-func (r Record) Outages() []Span { return r.pauses(noticeable) }
+func (r Record) Outages() []Span { return r.pausesOf(r.Writes, noticeable) }
 
-func (r Record) pauses(longerThan time.Duration) (all []Span) {
-	times := append(slices.Clone(r.Writes), r.Now)
-	for i := range r.Writes {
+func (r Record) pausesOf(successes []time.Time, longerThan time.Duration) (all []Span) {
+	times := append(slices.Clone(successes), r.Now)
+	for i := range successes {
 		if s := (Span{times[i], times[i+1]}); s.length() > longerThan {
 			all = append(all, s)
 		}

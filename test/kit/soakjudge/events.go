@@ -19,7 +19,7 @@ func (i Injected) matches(e Event) bool {
 
 // judgeEvents checks that the list has each injected event once, and no other one.
 func (r Record) judgeEvents(v *violations, events []Event) {
-	rest := slices.DeleteFunc(slices.Clone(events), func(e Event) bool { return e.Kind == outage })
+	rest := slices.DeleteFunc(slices.Clone(events), isPeriod)
 	for _, want := range r.Injected {
 		i := slices.IndexFunc(rest, want.matches)
 		if i < 0 {
@@ -52,7 +52,7 @@ func (r Record) judgeOutageEvents(v *violations, events []Event) {
 			v.add("missing event: the outage from %s", o)
 		}
 	}
-	pauses := r.pauses(2 * time.Second) // the agents may also report a short outage
+	pauses := r.pausesOf(r.Writes, 2*time.Second) // the agents may also report a short outage
 	for _, e := range events {
 		if e.Kind != outage {
 			continue

@@ -40,7 +40,7 @@ func (s Server) requirePage(v *violations, pages []Span, begins Span, until time
 }
 
 func (r Record) judgeOutagePages(v *violations, s Server) {
-	for _, o := range r.pauses(mustPage) {
+	for _, o := range r.pausesOf(r.Writes, mustPage) {
 		// The rules run only once in each interval. The client can need a moment to find the new members.
 		s.requirePage(v, s.paging(false), Span{o.From, o.From.Add(mustPage + s.Interval)}, o.To.Add(-reconnect), "the outage from "+o.String())
 	}

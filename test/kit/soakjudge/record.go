@@ -84,6 +84,8 @@ type Node struct {
 	Name string
 	// InService ends with the first notice or fault that ends the instance.
 	InService Span
+	// Reads are the times at which the client has read through its member, the oldest first.
+	Reads []time.Time
 	// Events is the output of quorumd events. It is nil if the instance is gone.
 	Events  []Event
 	Journal []Line
@@ -122,6 +124,7 @@ func (r Record) Violations() []string {
 		if n.Events != nil {
 			r.judgeEvents(&v, n.Events)
 			r.judgeOutageEvents(&v, n.Events)
+			r.judgeAbsences(&v, n.Events)
 			r.judgeJournals(&v, n.Events)
 		}
 	}

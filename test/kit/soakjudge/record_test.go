@@ -91,3 +91,28 @@ func TestViolations(t *testing.T) {
 		}
 	}
 }
+
+func TestAbsences(t *testing.T) {
+	away, atRisk := Event{Kind: absence, Node: "c", Time: minute(22), Ended: minute(26)}, Event{Kind: risk, Time: minute(22), Ended: minute(26)}
+	removal := Event{Kind: "removal", Node: "c", Time: minute(26), Ended: minute(26)}
+	for name, c := range map[string]struct {
+		until  int
+		events []Event
+		want   int
+	}{
+		"right reports":       {26, []Event{away, atRisk}, 0},
+		"a lost instance":     {40, []Event{away, atRisk, removal}, 0},
+		"only its removal":    {40, []Event{removal}, 2},
+		"no risk":             {26, []Event{away}, 1},
+		"a shortened absence": {28, []Event{away, atRisk}, 2},
+		"a prolonged absence": {24, []Event{away, atRisk}, 1},
+		"failed backups":      {22, []Event{{Kind: backupFailure, Time: minute(2), Ended: minute(3)}}, 1},
+	} {
+		r := truthful()
+		r.Nodes[1].Reads = slices.DeleteFunc(slices.Clone(r.Writes), func(t time.Time) bool { return t.Before(minute(19)) || minutes(22, c.until).has(t) })
+		var v violations
+		if r.judgeAbsences(&v, c.events); len(v) != c.want {
+			t.Errorf("%s: got %q, want %d violations", name, v, c.want)
+		}
+	}
+}
