@@ -113,16 +113,11 @@ func (r *Recorder) watchBackups(d *model.Decision) {
 	e, isOpen := r.opened(BackupFailure, 0)
 	saved := model.LastOf(d.SavedUntil, d.NewestBackup.Current)
 	for _, w := range slices.Concat(d.Warnings, d.QuietWarnings) {
-		isLate := w.Name == problem.LogLate.Name || w.Name == problem.BackupLate.Name
-		if !isLate && w.Name != model.WarnBackupFailing {
+		if w.Name != problem.LogLate.Name && w.Name != problem.BackupLate.Name && w.Name != model.WarnBackupFailing {
 			continue
 		}
-		since, lasts := r.persists(BackupFailure, "")
-		if isLate {
-			since = model.FirstOf(since, saved)
-		}
-		if lasts && !isOpen {
-			r.open(BackupFailure, Beginning{Time: since, Cause: Cause(w.Name), Detail: w.Cause.Or(w.Detail).From(string(r.v.Self.Instance)).String()})
+		if since, lasts := r.persists(BackupFailure, ""); lasts && !isOpen {
+			r.open(BackupFailure, Beginning{Time: model.FirstOf(since, saved), Cause: Cause(w.Name), Detail: w.Cause.Or(w.Detail).From(string(r.v.Self.Instance)).String()})
 		}
 		return
 	}
