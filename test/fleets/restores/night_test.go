@@ -42,7 +42,7 @@ func TestBadNight(t *testing.T) {
 	from = time.Now()
 	l.withoutPower(func(n *node) { l.must(errors.Join(os.RemoveAll(n.StateDir()), os.RemoveAll(n.DataDir()))) })
 	l.fleet.AllowNewCluster()
-	l.repeat(a, `eval "$(quorumd restore --latest --others-stopped --yes 2>&1 | sed -n 's/.*all later writes, run: \(.*\)/\1 --yes/p')"; quorumd events | grep ' restore '`)
+	l.repeat(a, "quorumd restore --latest --others-stopped --yes")
 	l.wantEvent(a, events.Outage, "", events.AllMembersLost, from, time.Now())
 	t.Log("\n" + l.repeat(a, "quorumd events"))
 }
