@@ -54,16 +54,24 @@ func (p PendingChanges) Lines() (all []string) {
 	return all
 }
 
-// howToApply does not simply advise a change that the first member can have given up. The lock can be nil.
-func howToApply(lock *peer.Lock) string {
+// HasLeft reports whether the member list proves that an instance has no member. The request of such an
+// instance stays open, because only its own agent ends it.
+func HasLeft(members *peer.Members, id model.InstanceID) bool {
+	return members.Voters() > 0 && !slices.ContainsFunc(members.List, func(m peer.Member) bool {
+		return m.Instance == string(id) || m.Instance == "" && !m.Learner
+	})
+}
+
+// howToApply does not simply advise a change that the first member can have given up. The arguments can be nil.
+func howToApply(lock *peer.Lock, members *peer.Members) string {
 	for _, r := range cmp.Or(lock, &peer.Lock{}).Restarts {
 		// The cause can have ended, and no command has shown it if the agents have requested the restart.
 		if cause, refused := strings.CutPrefix(r.Error, string(model.ChangeUnsafe)+": "); refused && r.State == model.RequestFailed {
 			return "the last restart was refused on " + cli.Clean(r.Instance) + " (" + cli.Clean(cause) + "); when you have corrected the cause, run: " + model.RestartCommand
 		}
-		// The agents store only this text for a member that was lost during its restart. It says nothing about the change.
-		if strings.HasSuffix(r.Error, "had proven the change") && r.State == model.RequestFailed {
-			return "the last restart was interrupted on " + cli.Clean(r.Instance) + "; to continue, run: " + model.RestartCommand
+		// A lost instance says nothing about the change, and the next member can fall back.
+		if HasLeft(members, model.InstanceID(r.Instance)) && r.State == model.RequestFailed {
+			return "the last restart has stopped at " + cli.Clean(r.Instance) + ", which has left the cluster; to continue, run: " + model.RestartCommand
 		}
 		if r.State == model.RequestFailed {
 			return "the last restart has failed on " + cli.Clean(r.Instance) + ", so undo that change on all nodes; to apply a corrected one, run: " + model.RestartCommand
@@ -84,7 +92,7 @@ func printPending(u *cli.UI, r Report) {
 	for i, line := range pending.Lines() {
 		next := ""
 		if i == len(pending)-1 && (r.Cluster.Do == "" || r.Cluster.OnlyWarns()) && TLSStatesOf(r.Self).ToEdit() == nil { // otherwise that advice comes first
-			next = "; " + howToApply(r.Self.Lock)
+			next = "; " + howToApply(r.Self.Lock, r.Self.Members)
 		}
 		fmt.Fprintf(u.Out, "pending on %s%s\n", cli.Clean(line), next)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/quorumd/quorumd/agent/api/peer"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/cmd/quorumd/cli"
+	"github.com/quorumd/quorumd/cmd/quorumd/look"
 )
 
 func DefragCommand(a *cli.App) *cobra.Command {
@@ -82,7 +83,7 @@ func followDefrags(ctx context.Context, a *cli.App, agent *control.Client, left 
 		left = slices.DeleteFunc(left, func(id model.InstanceID) bool {
 			result := defragResult(locks, string(id))
 			switch {
-			case result == "" && hasLeft(status.Members, id):
+			case result == "" && look.HasLeft(status.Members, id):
 				result = "not needed, because its member has left the cluster"
 			case result == "":
 				waits.showObstacle(ctx, status, lock, model.LockForDefrag, id)
@@ -134,14 +135,6 @@ func statusOf(ctx context.Context, a *cli.App, own peer.Status, instance string)
 		return peer.Status{}, err
 	}
 	return peer.Fetch(ctx, client, own.Agents[i].URL)
-}
-
-// hasLeft reports whether the member list proves that an instance has no member. The request of such an
-// instance stays open, because only its own agent ends it.
-func hasLeft(members *peer.Members, id model.InstanceID) bool {
-	return members.Voters() > 0 && !slices.ContainsFunc(members.List, func(m peer.Member) bool {
-		return m.Instance == string(id) || m.Instance == "" && !m.Learner
-	})
 }
 
 const defragDone = "done"

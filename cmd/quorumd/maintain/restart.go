@@ -161,7 +161,7 @@ func (p *restartProgress) update(ctx context.Context, status peer.Status, lock p
 			result = "nothing to apply"
 		case states[id] == model.RequestRestarted && !holds:
 			result = "restarted"
-		case hasLeft(status.Members, id) && !holds: // the agents store a failure before they release the slot of a restart
+		case look.HasLeft(status.Members, id) && !holds: // the agents store a failure before they release the slot of a restart
 			result = "not needed, because its member has left the cluster"
 		default:
 			if holds {
