@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 
+	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/kit/seeds"
@@ -131,7 +132,8 @@ func newSoak(t *testing.T, deployment, seed string, random *rand.Rand) *soak {
 	if err := errors.Join(errRead, errYAML, errURL, errDir); err != nil {
 		t.Fatal(err)
 	}
-	f := newIssued(t, Config{Name: soakName, Agent: string(config), UsualLog: true, Bucket: store.Host,
+	// The scenes lose the data with the machines.
+	f := newIssued(t, Config{Name: soakName, Agent: string(cloudconfig.WithoutVolume(config)), UsualLog: true, Bucket: store.Host,
 		Hook: 5 * time.Minute, NewAddresses: true, Provision: addUpdateService})
 	f.Cloud.SetParameter(settings.Image.Parameter, "ami-0fa4eaa5000000001")
 	f.Writer.Stop() // the fleet allows its own writer no loss
