@@ -15,7 +15,10 @@ import (
 func TestPulseDatesCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir, began := t.TempDir(), time.Now()
-		go ReadPulse(dir, "1", began).Run(t.Context(), began, func(context.Context) bool { return false })
+		ctx, cancel := context.WithCancel(t.Context())
+		defer synctest.Wait()
+		defer cancel()
+		go ReadPulse(dir, "1", began).Run(ctx, began, func(context.Context) bool { return false })
 		time.Sleep(time.Minute + time.Second)
 		back := began.Add(time.Hour)
 		next := ReadPulse(dir, "2", back)
