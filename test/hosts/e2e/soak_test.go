@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 
+	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/kit/seeds"
@@ -45,6 +46,7 @@ type soak struct {
 	*Fleet
 	rand    *rand.Rand
 	client  *fleetcheck.Writer
+	reads   reads
 	servers []prometheus
 	dir     string // for the evidence
 
@@ -130,13 +132,15 @@ func newSoak(t *testing.T, deployment, seed string, random *rand.Rand) *soak {
 	if err := errors.Join(errRead, errYAML, errURL, errDir); err != nil {
 		t.Fatal(err)
 	}
-	f := newIssued(t, Config{Name: soakName, Agent: string(config), UsualLog: true, Bucket: store.Host,
+	// The scenes lose the data with the machines.
+	f := newIssued(t, Config{Name: soakName, Agent: string(cloudconfig.WithoutVolume(config)), UsualLog: true, Bucket: store.Host,
 		Hook: 5 * time.Minute, NewAddresses: true, Provision: addUpdateService})
 	f.Cloud.SetParameter(settings.Image.Parameter, "ami-0fa4eaa5000000001")
 	f.Writer.Stop() // the fleet allows its own writer no loss
 	s := &soak{Fleet: f, rand: random, dir: dir, shown: map[string]bool{}, founders: map[string]bool{},
 		client: fleetcheck.StartWriter(fleetcheck.WriterConfig{Endpoints: f.Endpoints, Client: f.eagerClient, Prefix: "soak/", Pause: 500 * time.Millisecond})}
 	t.Cleanup(s.client.Stop)
+	s.readEachMember()
 	for i, interval := range []time.Duration{fastInterval, slowInterval} {
 		s.servers = append(s.servers, f.startPrometheus(filepath.Join(deployment, "monitoring"), dir, 9090+i, interval))
 	}
