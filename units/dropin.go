@@ -132,6 +132,34 @@ func RenderStart(commands []launch.Command, vars []EnvVar) ([]byte, error) {
 	return appendEnvironment(&b, vars)
 }
 
+// RenderCarried returns the content of a drop-in that starts a program without arguments, and with only these variables.
+func RenderCarried(program string, vars []EnvVar) ([]byte, error) {
+	if err := validEnvValue(program); err != nil {
+		return nil, fmt.Errorf("render command: %w", err)
+	}
+	b := bytes.NewBufferString("# Written once by quorumd hand-over, with the settings that the member had. quorumd.yaml overrides them.\n" +
+		"# You can edit the values, and delete the lines that have one. Then run systemctl daemon-reload.\n" +
+		"[Service]\nExecStart=\nExecStart=\"" + quoteEnv.Replace(program) + "\"\nEnvironmentFile=\nUnsetEnvironment=\nEnvironment=\n")
+	return appendEnvironment(b, vars)
+}
+
+// ParseEnvironment returns the variables of a drop-in that have the form of [EnvVar.Line], with or without the quotes.
+func ParseEnvironment(content []byte) map[string]string {
+	vars := map[string]string{}
+	for line := range strings.Lines(string(content)) {
+		text, isVariable := strings.CutPrefix(strings.TrimSpace(line), "Environment=")
+		if quoted, ok := strings.CutPrefix(text, `"`); ok {
+			text = strings.TrimSuffix(quoted, `"`)
+		}
+		if name, value, ok := strings.Cut(text, "="); ok && isVariable {
+			vars[name] = unquoteEnv.Replace(value)
+		}
+	}
+	return vars
+}
+
+var unquoteEnv = strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\n`, "\n", `\t`, "\t", "%%", "%")
+
 func appendEnvironment(b *bytes.Buffer, vars []EnvVar) ([]byte, error) {
 	for _, v := range vars {
 		if !validEnvName(v.Name) {

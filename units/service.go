@@ -13,6 +13,8 @@ import (
 // the unit file and all drop-ins. [launch.Read] finds etcd's settings in it.
 type Service struct {
 	launch.Unit
+	// Inherited are the first entries of Environment, which systemd gives to all services.
+	Inherited []string
 	// User is the value of User=: a name or a number. It is empty if the service runs as root.
 	User string
 	// Dependents are the units that need this one to run. With Requires= and similar settings, systemd
@@ -55,7 +57,7 @@ func (c *Conn) StateAndService(ctx context.Context, unit string) (UnitState, Ser
 		return UnitState{}, Service{}, fmt.Errorf("read environment of %s: %w", unit, err)
 	}
 	service := parseService(props)
-	service.Environment = append(common, service.Environment...)
+	service.Inherited, service.Environment = common, slices.Concat(common, service.Environment)
 	return state, service, nil
 }
 

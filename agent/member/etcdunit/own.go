@@ -2,6 +2,7 @@ package etcdunit
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -52,7 +53,7 @@ type newMember struct {
 
 // planMember returns the variables for a unit with the settings own.
 func (u *Unit) planMember(own *launch.Etcd, dataDir string, how model.StartEtcd) (m newMember) {
-	name := string(u.Self.Instance)
+	name := cmp.Or(u.carriedName(), string(u.Self.Instance))
 	if set := nameOf(own); u.Self.OwnSettings && set.Text != "" {
 		name = set.Text
 	}

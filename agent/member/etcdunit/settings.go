@@ -111,15 +111,9 @@ func (u *Unit) planSettings(ctx context.Context) (settingsPlan, error) {
 		return plan, err
 	}
 	sets := func(option string) bool { return optionValue(own, option).IsSet() }
-	maps.Copy(plan.variables, u.gatewayVariables(own))
 	version := u.etcdVersion(ctx, hasDefaults)
-	for _, s := range u.Config.Settings(version) {
-		if i := slices.IndexFunc(s.Options, sets); i >= 0 {
-			plan.ignored[s.Key] = u.Config.Unit + " itself sets etcd's option " + s.Options[i] + "; remove it from the unit, and restart the agent"
-		} else {
-			maps.Copy(plan.variables, s.Variables)
-		}
-	}
+	plan = u.configuredSettings(version, own, u.carried())
+	maps.Copy(plan.variables, u.gatewayVariables(own))
 	for _, s := range u.Config.NewClusterSettings(version) {
 		if hasDefaults && !slices.ContainsFunc(s.Options, sets) {
 			maps.Copy(plan.variables, s.Variables)

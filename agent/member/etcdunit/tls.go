@@ -161,14 +161,11 @@ func (u *Unit) MissingFor(stage model.TLSStage, etcd *launch.Etcd) (missing []st
 	for _, name := range []string{listenClients, advertiseClients, listenPeers, advertisePeers} {
 		urls = append(urls, units.EnvVar{Name: name, Value: optionOf(etcd, name)})
 	}
-	sorted := func(list string) []string {
-		return slices.Sorted(strings.SplitSeq(strings.ReplaceAll(list, " ", ""), ","))
-	}
 	for _, want := range u.forOperator(stage, urls) {
 		option, has := config.EtcdOption(want.Name), optionOf(etcd, want.Name)
 		isOtherFile := has != "" && strings.HasSuffix(option, "-file")                       // a container can have other paths
 		isFlagOnly := option == "peer-cert-allowed-cn" && etcd.Option("config-file").IsSet() // not each version reads it from that file
-		if !isOtherFile && !isFlagOnly && !slices.Equal(sorted(has), sorted(want.Value)) {
+		if !isOtherFile && !isFlagOnly && !sameItems(has, want.Value) {
 			missing = append(missing, etcd.Line(option, want.Value))
 		}
 	}

@@ -382,6 +382,10 @@ func (u *Unit) write(name string, runtime bool, vars []units.EnvVar) error {
 // environment returns etcd's settings for a member of an existing cluster. For the first start of
 // an initial cluster, firstDropIn overrides ETCD_INITIAL_CLUSTER_STATE.
 func (u *Unit) environment(how model.StartEtcd) []units.EnvVar {
+	return u.environmentWith(how, u.carried())
+}
+
+func (u *Unit) environmentWith(how model.StartEtcd, carried map[string]string) []units.EnvVar {
 	c := u.Config
 	forClients := u.Address
 	if u.node.ClientAddress.IsValid() {
@@ -412,7 +416,7 @@ func (u *Unit) environment(how model.StartEtcd) []units.EnvVar {
 	if how.Token != "" {
 		vars = append(vars, units.EnvVar{Name: "ETCD_INITIAL_CLUSTER_TOKEN", Value: how.Token})
 	}
-	return u.atStage(how.TLS, vars)
+	return u.atStage(how.TLS, withCarriedURLs(vars, carried))
 }
 
 // certificateVars returns the variables for the certificate files in quorumd's configuration. If

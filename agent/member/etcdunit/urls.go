@@ -73,6 +73,8 @@ func (u *Unit) locate(ctx context.Context, own *launch.Etcd) {
 		u.Ports.Peer = u.firstHere(ctx, peers, u.Ports.Peer)
 		u.Ports.Metrics = u.firstHere(ctx, urlsOf(own, "listen-metrics-urls", "http://"), u.Ports.Metrics)
 		u.Self.ClientURL = u.ownClientURL(ctx, own)
+	} else if carried := u.carried(); carried[listenMetrics] != "" {
+		u.Ports.Metrics = u.firstHere(ctx, urlsOf(withVariables(carried), "listen-metrics-urls", "http://"), u.Ports.Metrics)
 	}
 	u.Ports.Client = u.Self.ClientURL
 }

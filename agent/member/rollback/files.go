@@ -24,7 +24,7 @@ type content struct {
 }
 
 // generated are the drop-ins that the agent writes. No operator could bring their newest content back.
-var generated = []string{"15-quorumd-settings.conf", "85-quorumd-volume.conf", "90-quorumd.conf"}
+var generated = []string{"14-quorumd-carried.conf", "15-quorumd-settings.conf", "85-quorumd-volume.conf", "90-quorumd.conf"}
 
 // paths returns the files that exist now, and those that the state knows.
 func (s State) paths() []string {

@@ -31,7 +31,7 @@ func addCommands(a *cli.App, root *cobra.Command) {
 		return refusedWithOwner(a, cmd)
 	}
 	group("Repair it", withGuide(repair.RejoinCommand(a)), withGuide(repair.RecoverCommand(a)), withGuide(repair.RestoreCommand(a)), repair.KubeadmCommand(a), refusedWithOwner(a, repair.ForceElectionCommand(a)), repair.ForgetCommand(a), repair.AcceptLossCommand(a))
-	group(setUp, setup.InitCommand(a), setup.SetupKubeadmCommand(a), withGuide(repair.BootstrapCommand(a)), setup.CloudConfigCommand(a), setup.MonitoringCommand(a), setup.UninstallCommand(a))
+	group(setUp, setup.InitCommand(a), setup.SetupKubeadmCommand(a), refusedWithOwner(a, setup.HandOverCommand(a)), withGuide(repair.BootstrapCommand(a)), setup.CloudConfigCommand(a), setup.MonitoringCommand(a), setup.UninstallCommand(a))
 	group("Called by systemd", service.AgentCommand(a), service.GuardCommand(a), service.WaitLeaveCommand(a))
 	root.SetHelpCommandGroupID(lookAt)
 	root.SetCompletionCommandGroupID(setUp)
