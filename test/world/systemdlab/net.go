@@ -216,3 +216,6 @@ func inNamespace[T any](path string, f func() (T, error)) (T, error) {
 	r := <-done
 	return r.v, r.err
 }
+
+// Lab returns the lab to which this network namespace belongs.
+func (n *Net) Lab() *Lab { return n.lab }
