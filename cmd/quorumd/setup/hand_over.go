@@ -97,7 +97,10 @@ func handOver(ctx context.Context, a *cli.App, cfg config.Config, yes bool) erro
 				return startAgent, nil
 			},
 			Act: func(ctx context.Context) error {
-				return errors.Join(daemon.HandOver(context.WithoutCancel(ctx), cfg), startAgent())
+				if err := errors.Join(daemon.HandOver(context.WithoutCancel(ctx), cfg), startAgent()); err != nil {
+					return fmt.Errorf("the hand-over is not complete: %w; correct that, and run the command again", err)
+				}
+				return nil
 			}})
 	}
 	if err != nil {

@@ -45,7 +45,7 @@
 //	               a full disk of a running member
 //	TestTroubles   disks that are slow, hung, read-only or full; a taken port, wrong permissions, closed
 //	               ports, a changed setting and a missing user: all nodes name the cause
-//	TestTakeOverWithTLS, TestHandOver
+//	TestTakeOverWithTLS, TestHandOver, TestHandOverClosed
 //	               docs/take-over.md in 25 commands; refusals, an interruption and the first fallback
 //	TestEtcdBelowScript
 //	               a frozen etcd that is not the main process of its unit

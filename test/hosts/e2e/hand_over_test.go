@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/testca"
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 	"github.com/quorumd/quorumd/units"
 )
@@ -160,6 +161,10 @@ func TestHandOver(t *testing.T) {
 	m.run("test ! -e " + etcdDropIns + "14-quorumd-carried.conf; systemctl is-active quorumd")
 
 	t.Log("the command ends between two of its files")
+	write(config(""))
+	m.run("mkdir -p " + etcdDropIns + "90-quorumd.conf")
+	m.refuses(handOver, "run the command again")
+	m.run("systemctl stop quorumd; rmdir " + etcdDropIns + "90-quorumd.conf; test -e " + etcdDropIns + "14-quorumd-carried.conf; systemctl daemon-reload")
 	write(config("  environment: {ETCD_HEARTBEAT_INTERVAL: often}\n"))
 	m.run("cp /var/lib/quorumd/record.json /root; " + handOver + "; systemctl stop quorumd; cp /root/record.json /var/lib/quorumd")
 	m.run(handOver + " | grep 'The agent owns'; " + handOver + " | grep 'already owns'; ! quorumd status --verbose | grep 'member .* adopted'")
@@ -175,4 +180,22 @@ func TestHandOver(t *testing.T) {
 	write(config("  quota: 4GiB\n"))
 	m.run("systemctl restart quorumd")
 	m.await(fmt.Sprintf("%s | grep -x ETCD_QUOTA_BACKEND_BYTES=%d || { quorumd restart; false; }", etcdVariables, 4<<30))
+}
+
+// TestHandOverClosed hands over a member with its own certificates, and then puts its file without TLS back.
+func TestHandOverClosed(t *testing.T) {
+	ca, err := testca.New("etcd")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := startClosedLab(t, 1, func(h *systemdlab.Host) error { return certify(h, ca, ca) })
+	m := l.all[0]
+	l.adoptClosed("")
+	m.run(`echo >>/etc/quorumd/quorumd.yaml; echo 'reboot: {allow_small_clusters: true}' >>/etc/quorumd/quorumd.yaml`)
+	t.Log(m.run("quorumd hand-over --yes"))
+	m.run("cp /root/plain /etc/default/etcd")
+	_, err = caLab{l.staticCluster, m}.long(m, "quorumd restart")
+	l.must(err)
+	l.awaitClosed()
+	m.run(etcdVariables + " | grep -x ETCD_CERT_FILE=/etc/etcd/server.pem")
 }
