@@ -192,7 +192,8 @@ func TestHandOverClosed(t *testing.T) {
 	m := l.all[0]
 	l.adoptClosed("")
 	m.run(`echo >>/etc/quorumd/quorumd.yaml; echo 'reboot: {allow_small_clusters: true}' >>/etc/quorumd/quorumd.yaml`)
-	t.Log(m.run("quorumd hand-over --yes"))
+	m.refuses("quorumd hand-over --yes", "quorumd.yaml would make that /etc/etcd/peer-ca.pem")
+	t.Log(m.run("sed -i s/peer-ca.pem/ca.pem/ /etc/quorumd/quorumd.yaml; quorumd hand-over --yes"))
 	m.run("cp /root/plain /etc/default/etcd")
 	_, err = caLab{l.staticCluster, m}.long(m, "quorumd restart")
 	l.must(err)
