@@ -162,9 +162,10 @@ func TestHandOver(t *testing.T) {
 
 	t.Log("the command ends between two of its files")
 	write(config(""))
-	m.run("mkdir -p " + etcdDropIns + "90-quorumd.conf")
+	const second = etcdDropIns + "90-quorumd.conf"
+	m.run("install -D /dev/null " + second + "; mount --bind " + second + " " + second) // nothing can replace a mount point
 	m.refuses(handOver, "run the command again")
-	m.run("systemctl stop quorumd; rmdir " + etcdDropIns + "90-quorumd.conf; test -e " + etcdDropIns + "14-quorumd-carried.conf; systemctl daemon-reload")
+	m.run("systemctl stop quorumd; umount " + second + "; rm " + second + "; test -e " + etcdDropIns + "14-quorumd-carried.conf; systemctl daemon-reload")
 	write(config("  environment: {ETCD_HEARTBEAT_INTERVAL: often}\n"))
 	m.run("cp /var/lib/quorumd/record.json /root; " + handOver + "; systemctl stop quorumd; cp /root/record.json /var/lib/quorumd")
 	m.run(handOver + " | grep 'The agent owns'; " + handOver + " | grep 'already owns'; ! quorumd status --verbose | grep 'member .* adopted'")
