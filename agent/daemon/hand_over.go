@@ -10,7 +10,7 @@ import (
 )
 
 // ErrNotAdopted means that the node has no member that it could hand over.
-var ErrNotAdopted = errors.New("the agent has no member on this node; to see why, run: quorumd status")
+var ErrNotAdopted = errors.New("the agent has adopted no member here; to see why, run: quorumd status")
 
 // PlanHandOver describes what [HandOver] does. It returns no lines if the agent already owns the member's settings.
 func PlanHandOver(ctx context.Context, cfg config.Config) (lines []string, err error) {
@@ -39,7 +39,7 @@ func (v visit) planHandOver(ctx context.Context, changes *etcdchange.Changes) (n
 	case err != nil:
 		return none, err
 	case holds:
-		return none, errors.New("this node holds the lock; to see why, run: quorumd lock status")
+		return none, errors.New("the agent holds the lock; to see why, run: quorumd lock status")
 	}
 	return changes.PlanHandOver(ctx, v.saved.Member)
 }

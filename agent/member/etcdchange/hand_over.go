@@ -11,6 +11,9 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
+// addedByHandOver are the agent's variables that a member can have lacked. A fallback leaves them out again.
+var addedByHandOver = []string{"ETCD_LISTEN_METRICS_URLS", "ETCD_STRICT_RECONFIG_CHECK"}
+
 // HandOver is a plan that also keeps the fallback. The member must serve.
 type HandOver struct {
 	etcdunit.HandOver

@@ -184,7 +184,7 @@ func sameItems(a, b string) bool {
 	return slices.Equal(items(a), items(b))
 }
 
-// checkFree returns an error if etcd could not listen for its metrics. No fallback undoes an address.
+// checkFree returns an error if etcd could not listen for its metrics.
 func checkFree(address string) error {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
