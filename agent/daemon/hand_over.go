@@ -41,7 +41,7 @@ func (v visit) planHandOver(ctx context.Context, changes *etcdchange.Changes) (n
 	case holds:
 		return none, errors.New("the agent holds the lock; to see why, run: quorumd lock status")
 	}
-	return changes.PlanHandOver(ctx, v.saved.Member)
+	return changes.PlanHandOver(ctx)
 }
 
 // HandOver gives the settings of this node's member to the agent, which must not run. It does not restart etcd,

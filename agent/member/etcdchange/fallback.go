@@ -51,8 +51,7 @@ func (c *Changes) fallbackFor(next record.Launch) (l record.Launch, whyNot strin
 	l.Files, l.Variables = next.Files, maps.Clone(l.Variables)
 	isRound := etcdunit.StageOf(l.Variables) != etcdunit.StageOf(next.Variables)
 	for name, value := range next.Variables {
-		isAdded := l.Variables[name] == "" && slices.Contains(addedByHandOver, name)
-		if !isRound && !isAdded && bytes.Contains(own, []byte(units.EnvVar{Name: name, Value: value}.Line())) {
+		if !isRound && bytes.Contains(own, []byte(units.EnvVar{Name: name, Value: value}.Line())) {
 			l.Variables = with(l.Variables, name, value)
 		}
 	}

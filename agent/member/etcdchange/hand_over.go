@@ -8,11 +8,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/host/record"
 	"github.com/quorumd/quorumd/agent/member/etcdunit"
-	"github.com/quorumd/quorumd/agent/model"
 )
-
-// addedByHandOver are the agent's variables that a member can have lacked. A fallback leaves them out again.
-var addedByHandOver = []string{"ETCD_LISTEN_METRICS_URLS", "ETCD_STRICT_RECONFIG_CHECK"}
 
 // HandOver is a plan that also keeps the fallback. The member must serve.
 type HandOver struct {
@@ -22,8 +18,8 @@ type HandOver struct {
 }
 
 // PlanHandOver changes nothing. It fails unless etcd runs with the settings that it would carry over.
-func (c *Changes) PlanHandOver(ctx context.Context, member model.MemberID) (h HandOver, err error) {
-	if h.HandOver, err = c.Unit.PlanHandOver(ctx, member); err != nil {
+func (c *Changes) PlanHandOver(ctx context.Context) (h HandOver, err error) {
+	if h.HandOver, err = c.Unit.PlanHandOver(ctx); err != nil {
 		return h, err
 	}
 	c.mu.Lock()

@@ -18,25 +18,12 @@ import (
 // comes before settingsDropIn, so that quorumd.yaml overrides it.
 const carriedDropIn = "14-quorumd-carried.conf"
 
-const (
-	listenMetrics = "ETCD_LISTEN_METRICS_URLS"
-	// carriedMember names the member to which ETCD_NAME in carriedDropIn belongs. A later one has its node's name.
-	carriedMember = "QUORUMD_CARRIED_MEMBER"
-)
+const listenMetrics = "ETCD_LISTEN_METRICS_URLS"
 
 // carried returns the variables of carriedDropIn. systemd does not report those that another drop-in overrides.
 func (u *Unit) carried() map[string]string {
 	text, _ := os.ReadFile(u.DropIns.Path(u.dropIn(carriedDropIn, false))) // most members have no such file
 	return units.ParseEnvironment(text)
-}
-
-// carriedName returns the name that this node's member has brought along, or "".
-func (u *Unit) carriedName() string {
-	carried := u.carried()
-	if rec, err := u.Store.Load(); err != nil || carried[carriedMember] != rec.Member.String() {
-		return ""
-	}
-	return carried["ETCD_NAME"]
 }
 
 // withCarriedURLs replaces the agent's addresses with the carried ones. The agent still decides about TLS.

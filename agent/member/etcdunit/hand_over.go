@@ -48,7 +48,7 @@ var (
 func (u *Unit) OwnsSettings() bool { return u.hasSetPeerURL() }
 
 // PlanHandOver changes nothing. It fails if the member would lose a setting, or serve in another way.
-func (u *Unit) PlanHandOver(ctx context.Context, member model.MemberID) (h HandOver, err error) {
+func (u *Unit) PlanHandOver(ctx context.Context) (h HandOver, err error) {
 	s, err := u.Conn.Service(ctx, u.Config.Unit)
 	if err != nil {
 		return h, err
@@ -68,7 +68,7 @@ func (u *Unit) PlanHandOver(ctx context.Context, member model.MemberID) (h HandO
 	if _, err := units.RenderCarried(h.Program, SortedVariables(h.carried)); err != nil {
 		return h, err
 	}
-	if err := u.planMemberOf(&h, own, member); err != nil {
+	if err := u.planMemberOf(&h, own); err != nil {
 		return h, err
 	}
 	u.describe(ctx, &h)
@@ -91,7 +91,7 @@ func (h *HandOver) read(s units.Service) (err error) {
 	}
 	for _, v := range SortedVariables(h.Today) {
 		switch {
-		case slices.Contains(s.Inherited, v.Name+"="+v.Value) && !strings.HasPrefix(v.Name, "ETCD_"), v.Name == carriedMember:
+		case slices.Contains(s.Inherited, v.Name+"="+v.Value) && !strings.HasPrefix(v.Name, "ETCD_"):
 			delete(h.Today, v.Name)
 		case needless.MatchString(v.Name):
 			delete(h.Today, v.Name)
@@ -131,8 +131,11 @@ func checkSources(paths []string) error {
 }
 
 // planMemberOf adds the content of permanentDropIn, at the stage that the member has.
-func (u *Unit) planMemberOf(h *HandOver, own *launch.Etcd, member model.MemberID) error {
+func (u *Unit) planMemberOf(h *HandOver, own *launch.Etcd) error {
 	name := cmp.Or(h.Today["ETCD_NAME"], "default")
+	if name != string(u.Self.Instance) {
+		return fmt.Errorf("the member's name is %s, but the agent would name it %s: give the node that name in platform.nodes, or replace the node", name, u.Self.Instance)
+	}
 	how := model.StartEtcd{Initial: []model.InitialMember{{Name: name, PeerURL: h.Today[advertisePeers]}}}
 	switch stage := StageOfUnit(own); {
 	case stage == 0:
@@ -152,15 +155,9 @@ func (u *Unit) planMemberOf(h *HandOver, own *launch.Etcd, member model.MemberID
 			delete(h.rest, v.Name)
 		}
 	}
-	if h.rest["ETCD_NAME"] != "" {
-		h.rest[carriedMember] = member.String()
-		h.carried[carriedMember] = member.String()
-	}
 	h.member = added.environmentWith(how, h.carried)
-	for i, v := range h.member {
+	for _, v := range h.member {
 		switch has := h.Today[v.Name]; {
-		case v.Name == "ETCD_NAME":
-			h.member[i].Value = name
 		case sameItems(has, v.Value), needless.MatchString(v.Name), !strings.Contains(v.Name, "_URLS") && !isForTLS(v.Name):
 		case v.Name == listenMetrics:
 			if err := checkFree(strings.TrimPrefix(v.Value, "http://")); err != nil {
@@ -184,7 +181,7 @@ func sameItems(a, b string) bool {
 	return slices.Equal(items(a), items(b))
 }
 
-// checkFree returns an error if etcd could not listen for its metrics.
+// checkFree returns an error if etcd could not listen for its metrics. No fallback undoes an address.
 func checkFree(address string) error {
 	l, err := net.Listen("tcp", address)
 	if err != nil {

@@ -2,7 +2,6 @@ package etcdunit
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -53,7 +52,7 @@ type newMember struct {
 
 // planMember returns the variables for a unit with the settings own.
 func (u *Unit) planMember(own *launch.Etcd, dataDir string, how model.StartEtcd) (m newMember) {
-	name := cmp.Or(u.carriedName(), string(u.Self.Instance))
+	name := string(u.Self.Instance)
 	if set := nameOf(own); u.Self.OwnSettings && set.Text != "" {
 		name = set.Text
 	}
