@@ -20,7 +20,9 @@ func TestKubeadmRestoreSavesEnd(t *testing.T) {
 	running, stopped := n.path("manifests/etcd.yaml"), n.path("stopped/etcd.yaml")
 	n.must(os.Mkdir(n.path("stopped"), 0o700))
 	n.must(os.Rename(running, stopped))
-	n.await(cli.ExitOK, "", "kubeadm", "restore", "--yes", "--dir", n.path("restore"))
+	n.await(cli.ExitFailed, "not confirmed, nothing was changed", "kubeadm", "restore", "--dir", n.path("restore"))
+	n.await(cli.ExitOK, `"changed": true`, "kubeadm", "restore", "--yes", "--dir", n.path("restore"), "--output", "json")
+	n.await(cli.ExitOK, "already taken this step", "kubeadm", "restore", "--dir", n.path("restore")) // a repeat asks no question
 	n.must(os.Rename(stopped, running))
 	n.cluster.StartAll()
 	n.start()
