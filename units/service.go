@@ -57,7 +57,8 @@ func (c *Conn) StateAndService(ctx context.Context, unit string) (UnitState, Ser
 		return UnitState{}, Service{}, fmt.Errorf("read environment of %s: %w", unit, err)
 	}
 	service := parseService(props)
-	service.Inherited, service.Environment = common, slices.Concat(common, service.Environment)
+	service.Inherited = append(service.Inherited, common...)
+	service.Environment = append(common, service.Environment...)
 	return state, service, nil
 }
 

@@ -37,7 +37,7 @@ func TestDisputeOfAllVoters(t *testing.T) {
 func TestLostDisksOfNewCluster(t *testing.T) {
 	s := rulestest.NewScene(rulestest.Steady())
 	s.TwoSilent()
-	s.View.Members = model.Fact[model.MemberList]{}
+	s.View.Members = model.Fact[model.MemberList]{Err: "no member responds"}
 	s.View.Record.Voters = []model.Voter{{Member: 1, Instance: "i-1", PeerURL: "https://1:2380"}, {Member: 2, Instance: "i-2", PeerURL: "https://2:2380"}, {Member: 3, PeerURL: "https://3:2380"}}
 	for _, id := range []model.InstanceID{"i-2", "i-3"} {
 		s.View.Peers[id] = model.Observed(model.Peer{Instance: id, PeerURL: "https://" + string(id[2:]) + ":2380"}, rulestest.T0)
