@@ -100,6 +100,11 @@ func extendLog(ctx context.Context, dir string, segments int) error {
 	}
 	w, err := store.AppendLog(r, 1, "")
 	last, values := r.End.Last, newObjects(1)
+	// The snapshot can have entries that the log has not got yet, and a replay would skip a write with such an index.
+	for end := last.Index + 100; last.Index < end && err == nil; {
+		last.Index++
+		_, err = w.Add(logentry.Entry{Index: last.Index, Term: last.Term, Read: time.Now()})
+	}
 	for i := 1; i <= segments && err == nil; i++ {
 		_, value := values.next()
 		e := logentry.Entry{Index: last.Index + uint64(i), Term: last.Term, Revision: last.Revision + int64(i), Read: time.Now()}
