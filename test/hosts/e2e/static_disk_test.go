@@ -52,7 +52,7 @@ func TestStaticDiskSwap(t *testing.T) {
 	damage()
 	a.await("quorumd verify || true; quorumd status | grep 'Replace its disk.*quorumd explain " + model.WarnDataRepaired + "'")
 	typed := func(text string) {
-		commands, err := documented("data.md", text)
+		commands, err := documented("restore.md", text)
 		s.must(err)
 		c.run(commands)
 	}
