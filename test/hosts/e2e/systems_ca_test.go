@@ -12,7 +12,7 @@ import (
 	"github.com/quorumd/quorumd/test/world/distros"
 )
 
-const tlsPage, certificatesPage = "tls.md", "certificates.md"
+const tlsPage = "tls.md"
 
 // TestSystemsCA types the commands of docs/tls.md on three machines of quorumd init --nodes.
 func TestSystemsCA(t *testing.T) {
@@ -101,11 +101,11 @@ func (o *ownMachines) replaceMachineAfterCA() {
 func (o *ownMachines) replaceLostCA() {
 	o.t.Log("the key is lost")
 	a := o.all[0]
-	o.computer.run("cp /root/trusted.pem /root/old.crt; " + o.typed(certificatesPage, "> step1.pem"))
+	o.computer.run("cp /root/trusted.pem /root/old.crt; " + o.typed(tlsPage, "> step1.pem"))
 	for _, step := range []string{"step1.pem", "step2.pem", "step3.pem"} {
 		for _, m := range o.all {
 			o.must(m.WriteFile("/root/step.pem", []byte(o.computer.run("cat /root/"+step)+"\n"), 0o600))
-			m.run(o.typed(certificatesPage, "sudo install -m 0600"))
+			m.run(o.typed(tlsPage, "sudo install -m 0600"))
 			m.await("quorumd ca status") // the agent has read the file
 		}
 		if step != "step2.pem" {

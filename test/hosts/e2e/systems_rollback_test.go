@@ -22,10 +22,10 @@ func TestSystemsRollback(t *testing.T) {
 	m.run("cp " + quadlet + " /root/newer; sed -i '/^Image=/s/:v3.*/:v3.5.35/' " + quadlet + "; " + keepEtc + "; cp /root/newer " + quadlet)
 
 	o.must(o.computer.WriteFile("/root/old.crt", []byte(m.run("cat /etc/etcd/tls/ca.pem")+"\n"), 0o600))
-	o.computer.run(o.typed(certificatesPage, "> step1.pem"))
+	o.computer.run(o.typed(tlsPage, "> step1.pem"))
 	for _, step := range []string{"step1.pem", "step2.pem", "step3.pem"} {
 		o.must(m.WriteFile("/root/step.pem", []byte(o.computer.run("cat /root/"+step)+"\n"), 0o600))
-		m.run(o.typed(certificatesPage, "sudo install -m 0600"))
+		m.run(o.typed(tlsPage, "sudo install -m 0600"))
 		m.await("quorumd ca status") // the agent has read the file
 		m.run("systemctl restart " + etcdUnit)
 	}
