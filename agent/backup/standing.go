@@ -24,7 +24,8 @@ const (
 // marks has all marks except MarkCopy, the weakest first. A mark only gives way to a stronger one, or to a confirmation.
 var marks = []Mark{"", MarkAlarm, MarkDisputed, MarkWrong}
 
-// Standing is what is known about the data of a snapshot.
+// Standing is what is known about the data of a snapshot. A comparison cannot see a value that was overwritten and
+// compacted before it, so a snapshot that it confirms much later can still have such a wrong value.
 type Standing string
 
 // The standings. They are in the output of commands, so they must not change.

@@ -139,6 +139,7 @@ func isNewer(a, b string) bool {
 
 // whyForeign returns the evidence that the data is from another cluster, or "". The cluster's id counts first,
 // because all members can have been replaced, and two clusters can share the id of a member with the same URL.
+// Two clusters that began with the same peer URLs and the same token have the same id, so they look like one.
 func whyForeign(d Data, n Node) string {
 	if clusters := known(n.Clusters); d.Cluster != 0 && len(clusters) > 0 {
 		if slices.Contains(clusters, d.Cluster) {
