@@ -13,7 +13,7 @@ func TestCorrections(t *testing.T) {
 		impatient = "WAIT_SECONDS=0 " + apply
 		update    = "bin/quorumd init etcd --update --etcd-version "
 	)
-	r.sh(t, m.command(t, "README.md", "bin/quorumd init")+" --etcd-version "+wrongEtcd+"\nterraform -chdir=etcd init")
+	r.sh(t, m.command(t, production, "bin/quorumd init")+" --etcd-version "+wrongEtcd+"\nterraform -chdir=etcd init")
 	r.fails(t, impatient, 1, "etcd has not formed")
 
 	t.Log("the correction starts no refresh while the first instances wait")
@@ -33,7 +33,7 @@ func TestCorrections(t *testing.T) {
 
 	t.Log("if the refresh of a wrong update has ended, the correction starts one")
 	r.fails(t, update+wrongEtcd+"\n"+impatient, 1, "The update is not complete")
-	r.sh(t, m.command(t, rules, "aws autoscaling cancel-instance-refresh"))
+	r.sh(t, m.command(t, "docs/upgrade.md", "aws autoscaling cancel-instance-refresh"))
 	nodes.check(t, "4", 2) // the emulator has terminated members, and has kept the instances that wait
 	r.fails(t, update+"3.6.14\n"+impatient, 1, "only 1 of 3 members are in service")
 	nodes.abandon(t)

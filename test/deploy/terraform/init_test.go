@@ -137,9 +137,9 @@ func (c cloud) writeAsAgents(t *testing.T, r rig, d cloudconfig.Deployment) (che
 func TestInitTerraform(t *testing.T) {
 	r, c := newRig(t), newCloud()
 	m := newManual(t, c)
-	r.sh(t, m.command(t, "README.md", "bin/quorumd init"))
-	r.sh(t, m.command(t, "README.md", "terraform -chdir=etcd init")+"\nterraform -chdir=etcd fmt -check -diff -recursive")
-	apply := m.command(t, "README.md", "terraform -chdir=etcd apply")
+	r.sh(t, m.command(t, production, "bin/quorumd init"))
+	r.sh(t, m.command(t, production, "terraform -chdir=etcd init")+"\nterraform -chdir=etcd fmt -check -diff -recursive")
+	apply := m.command(t, production, "terraform -chdir=etcd apply")
 
 	r.whileJoining(t).fails(t, apply, 1, "etcd has not formed")
 	created := *c.describe(t).AutoScalingGroupARN
@@ -161,7 +161,7 @@ func TestInitTerraform(t *testing.T) {
 	judgeRole(t, policies, d, "", "", key)
 	r.sh(t, "aws s3api get-bucket-versioning --bucket "+d.Bucket()+" | grep Enabled")
 	r.sh(t, m.command(t, production, "aws ec2 describe-instances")+" | grep -c running | grep -x 3")
-	r.sh(t, m.command(t, rules, "aws ec2 describe-volumes"))
+	r.sh(t, m.command(t, production, "aws ec2 describe-volumes"))
 
 	checkKept := c.writeAsAgents(t, r, d)
 	r.sh(t, "terraform -chdir=etcd plan -detailed-exitcode")
@@ -196,8 +196,8 @@ func TestInitTerraform(t *testing.T) {
 func TestInitEncrypted(t *testing.T) {
 	r, c := newRig(t), newCloud()
 	m := newManual(t, c)
-	r.sh(t, m.command(t, "README.md", "bin/quorumd init")+" --encrypt-backups")
-	r.sh(t, m.command(t, "README.md", "terraform -chdir=etcd init")+"\n"+m.command(t, "README.md", "terraform -chdir=etcd apply"))
+	r.sh(t, m.command(t, production, "bin/quorumd init")+" --encrypt-backups")
+	r.sh(t, m.command(t, production, "terraform -chdir=etcd init")+"\n"+m.command(t, production, "terraform -chdir=etcd apply"))
 	r.sh(t, "grep -F 'key_parameter: /quorumd/etcd/backup-key' etcd/quorumd.yaml")
 	r.fails(t, "grep -rI AGE-SECRET-KEY-1 etcd", 1, "")
 	if policies := r.sh(t, printPolicies); strings.Count(policies, "parameter/quorumd/etcd/backup-key") != 3 {

@@ -64,7 +64,7 @@ func judgeRole(t *testing.T, p iam.Policies, d cloudconfig.Deployment, store, ke
 func TestScanner(t *testing.T) {
 	r := newRig(t)
 	m := newManual(t, newCloud())
-	r.sh(t, m.command(t, production, "bin/quorumd init etcd --format cloudformation")+" --dir all/stacks\n"+m.command(t, "README.md", "bin/quorumd init")+" --dir all/module")
+	r.sh(t, m.command(t, production, "bin/quorumd init etcd --format cloudformation")+" --dir all/stacks\n"+m.command(t, production, "bin/quorumd init")+" --dir all/module")
 	// This is how release 636d9e95 has saved a directory.
 	r.sh(t, `mkdir all/flat; cp all/module/quorumd* all/flat; sed 's/"version": 3/"version": 1/; s/"module": true/"module": false/' all/module/init.json >all/flat/init.json
 		bin/quorumd init etcd --update --dir all/flat`)
@@ -79,14 +79,14 @@ func TestScanner(t *testing.T) {
 		}
 	}
 	r.sh(t, "sed -i /trivy:ignore/d $(grep -rlI trivy:ignore all)")
-	page, err := os.ReadFile("../../../" + rules)
+	page, err := os.ReadFile("../../../" + production)
 	must(t, err)
 	if d := cmp.Diff(regexp.MustCompile(`AWS-\d+`).FindAllString(string(page), -1), r.findings(t, "all")); d != "" {
 		t.Errorf("findings (-manual +trivy):\n%s", d)
 	}
 
 	t.Log("the settings of the manual remove them")
-	r.write(t, "strict.tfvars", m.command(t, rules, "egress =")+"\nbucket_kms_key = \"arn:aws:kms:us-east-1:123456789012:key/1234\"\n")
+	r.write(t, "strict.tfvars", m.command(t, production, "egress =")+"\nbucket_kms_key = \"arn:aws:kms:us-east-1:123456789012:key/1234\"\n")
 	if got := r.findings(t, "all", "--misconfig-scanners", "terraform", "--tf-vars", filepath.Join(r.dir, "strict.tfvars")); got != nil {
 		t.Errorf("trivy still reports %v", got)
 	}

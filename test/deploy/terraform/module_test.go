@@ -22,8 +22,6 @@ import (
 	"github.com/quorumd/quorumd/test/kit/stacks"
 )
 
-const rules = "docs/terraform.md"
-
 // state has the attributes of each resource in Terraform's state, by its address.
 type state map[string]map[string]any
 
@@ -119,8 +117,8 @@ const settings = `
 func TestModule(t *testing.T) {
 	r, nodes := newRig(t).withMembers(t)
 	m := newManual(t, newCloud())
-	r.sh(t, m.command(t, "README.md", "bin/quorumd init"))
-	call := edit(t, m.ids.Replace(advice(t, "terraform.md", `module "etcd"`)), "\n      name            = each.key\n", settings)
+	r.sh(t, m.command(t, production, "bin/quorumd init"))
+	call := edit(t, m.ids.Replace(advice(t, "production.md", `module "etcd"`)), "\n      name            = each.key\n", settings)
 	r.write(t, "main.tf", company+call)
 	r.sh(t, "terraform init")
 	r.sh(t, "mkdir .aws\nprintf '[profile production]\\naws_access_key_id=test\\naws_secret_access_key=test\\n' >.aws/config")
@@ -139,7 +137,7 @@ func TestModule(t *testing.T) {
 
 	t.Log("the manual's moved block renames the module")
 	renamed := edit(t, call, `module "etcd"`, `module "kv"`)
-	r.write(t, "main.tf", company+renamed+"\n"+advice(t, "terraform.md", "moved {"))
+	r.write(t, "main.tf", company+renamed+"\n"+advice(t, "production.md", "moved {"))
 	if plan := r.sh(t, "terraform get\nterraform plan -refresh=false"); !strings.Contains(plan, "0 to add, 0 to change, 0 to destroy") {
 		t.Errorf("the plan must change nothing:\n%s", plan)
 	}
@@ -190,7 +188,7 @@ module "etcd" {
 // TestModuleInSameApply deploys the module together with its bucket, its network, and the address of a client.
 func TestModuleInSameApply(t *testing.T) {
 	r, _ := newRig(t).withMembers(t)
-	r.sh(t, newManual(t, newCloud()).command(t, "README.md", "bin/quorumd init"))
+	r.sh(t, newManual(t, newCloud()).command(t, production, "bin/quorumd init"))
 	r.write(t, "main.tf", sameApply)
 	r.sh(t, "terraform fmt -check -diff -recursive etcd\nterraform init") // init warns about the local provider
 	if out := r.sh(t, "terraform apply"); strings.Contains(out, "Warning:") {
@@ -291,7 +289,7 @@ func TestUpdateOfDirectory(t *testing.T) {
 	r, nodes := newRig(t).withMembers(t)
 	c := newCloud()
 	m := newManual(t, c)
-	r.sh(t, strings.Replace(m.command(t, "README.md", "bin/quorumd init"), "bin/quorumd", buildRelease(t, "636d9e95"), 1))
+	r.sh(t, strings.Replace(m.command(t, production, "bin/quorumd init"), "bin/quorumd", buildRelease(t, "636d9e95"), 1))
 	r.write(t, "etcd/main.tf", advice(t, "groups.md", `resource "aws_autoscaling_group_tag"`)+"output \"mine\" { value = [aws_s3_bucket.etcd.id, aws_route53_zone.etcd.id, var.image] }\n")
 	r.write(t, "etcd/mine_override.tf", "resource \"aws_launch_template\" \"etcd\" { description = \"mine\" }\n")
 	r.sh(t, "terraform -chdir=etcd init\nterraform -chdir=etcd apply")
@@ -372,7 +370,7 @@ func TestStackParameters(t *testing.T) {
 	made := strings.Fields(r.sh(t, `aws iam create-policy --policy-name boundary --output text --query Policy.Arn --policy-document `+
 		`'{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "*", "Resource": "*"}]}'`+
 		"\naws ec2 create-security-group --group-name own --description own --output text --query GroupId"))
-	r.sh(t, fmt.Sprintf("%s RolePath=/platform/ Policies=%s SecurityGroups=%s DiskKmsKey=%s BucketKmsKey=%[4]s", m.command(t, rules, "etcd/deploy.sh"), made[0], made[1], key))
+	r.sh(t, fmt.Sprintf("%s RolePath=/platform/ Policies=%s SecurityGroups=%s DiskKmsKey=%s BucketKmsKey=%[4]s", m.command(t, production, "etcd/deploy.sh PermissionsBoundary="), made[0], made[1], key))
 	l := c.launchTemplate(t)
 	if !slices.Contains(l.SecurityGroupIds, made[1]) || len(l.SecurityGroupIds) != 2 {
 		t.Errorf("the launch template has the groups %v, want two with %s", l.SecurityGroupIds, made[1])

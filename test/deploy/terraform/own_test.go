@@ -57,7 +57,7 @@ func (c cloud) checkOwnPart(t *testing.T, r rig) {
 func TestOwnPartTerraform(t *testing.T) {
 	r, c := newRig(t), newCloud()
 	m := newManual(t, c)
-	r.sh(t, m.command(t, "README.md", "bin/quorumd init")+"\nterraform -chdir=etcd init")
+	r.sh(t, m.command(t, production, "bin/quorumd init")+"\nterraform -chdir=etcd init")
 	const apply = "terraform -chdir=etcd apply"
 	r.addOwnPart(t, apply, 1)
 	refreshing, nodes := r.withMembers(t)

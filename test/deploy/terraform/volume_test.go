@@ -62,7 +62,7 @@ func (c cloud) checkVolume(t *testing.T, r rig) {
 func (r rig) initBeforeVolumes(t *testing.T, c cloud, flags string) string {
 	t.Helper()
 	old := buildRelease(t, beforeVolumes)
-	r.sh(t, strings.Replace(newManual(t, c).command(t, "README.md", "bin/quorumd init"), "bin/quorumd", old, 1)+flags)
+	r.sh(t, strings.Replace(newManual(t, c).command(t, production, "bin/quorumd init"), "bin/quorumd", old, 1)+flags)
 	return old
 }
 
@@ -106,12 +106,12 @@ func TestVolumeByUpdateOfStack(t *testing.T) {
 	r.initBeforeVolumes(t, c, flags)
 	r.warns(t, upgrade)
 	r.sh(t, "grep -c 'kms_key: \\|^etcd.volume: ' etcd/quorumd.yaml | grep -x 3")
-	r.sh(t, newManual(t, c).command(t, "README.md", "bin/quorumd init")+flags+" --dir new\n"+
+	r.sh(t, newManual(t, c).command(t, production, "bin/quorumd init")+flags+" --dir new\n"+
 		"cp new/quorumd.yaml etcd\n"+upgrade+"\ndiff -r etcd new\netcd/deploy.sh")
 	c.checkVolume(t, r)
 }
 
-// TestOwnVolumeAfterUpdate checks that an update leaves the operator's volume of docs/own-files.md alone.
+// TestOwnVolumeAfterUpdate checks that an update leaves the operator's volume of docs/install.md alone.
 func TestOwnVolumeAfterUpdate(t *testing.T) {
 	r, nodes := newRig(t).withMembers(t)
 	c := newCloud()
