@@ -137,7 +137,7 @@
 //	TestSystemsCloudInit
 //	               one node with certificates.dir below /etc/etcd, and its reboot; multipart user data
 //	TestSystemsOwnPart, TestSystemsGuest
-//	               the examples of docs/own-files.md: a proxy, a volume, and quorumd in an operator's Ignition file
+//	               the examples of docs/install.md: a proxy, a volume, and quorumd in an operator's Ignition file
 //
 // TestClients (make clients) also has this tag. It runs real clients of etcd, see package clients.
 // TestClientsPatroniRestore follows the steps of docs/clients.md for a restore under two nodes of Patroni.

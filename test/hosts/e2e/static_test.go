@@ -17,7 +17,7 @@ import (
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
-// TestStatic follows docs/take-over.md and docs/static.md on three hosts with Debian's unit for etcd. There is no
+// TestStatic follows docs/take-over.md and docs/nodes.md on three hosts with Debian's unit for etcd. There is no
 // emulated AWS, and each connection to the address of instance metadata fails the test.
 func TestStatic(t *testing.T) {
 	s := startStatic(t)
@@ -74,7 +74,7 @@ func TestStatic(t *testing.T) {
 	t.Log("back up, and restore while one machine is off")
 	writer.Stop()
 	s.check(writer)
-	name := regexp.MustCompile(`snapshots/\S+`).FindString(a.run(s.commands(staticPage, "quorumd backup now")))
+	name := regexp.MustCompile(`snapshots/\S+`).FindString(a.run("quorumd backup now"))
 	a.await("etcdctl put after-the-backup yes")
 	a.refuses("quorumd restore --yes "+name, "is healthy")
 	s.must(c.Shutdown(t.Context()))
@@ -164,7 +164,7 @@ func startStatic(t *testing.T) *staticCluster {
 	return s
 }
 
-const takeOverPage, staticPage = "take-over.md", "static.md"
+const takeOverPage, staticPage = "take-over.md", "nodes.md"
 
 // commands returns a block of a page as a script. The only change is the network of the addresses.
 // A block with a configuration becomes the command that writes it.
@@ -179,7 +179,7 @@ func (s *staticCluster) commands(page, text string) string {
 	return shellHead + "cd /srv/release\n" + block
 }
 
-// follow runs a block of docs/static.md on one machine.
+// follow runs a block of docs/nodes.md on one machine.
 func (s *staticCluster) follow(m *plainMachine, text string) {
 	s.t.Helper()
 	s.said(m.run(s.commands(staticPage, text)))

@@ -12,9 +12,9 @@ import (
 	"github.com/quorumd/quorumd/test/world/distros"
 )
 
-// TestSystemsAnsible runs the play of docs/git.md with Ansible, through SSH and sudo.
+// TestSystemsAnsible runs the play of docs/machines.md with Ansible, through SSH and sudo.
 func TestSystemsAnsible(t *testing.T) {
-	const page = "git.md"
+	const page = machinesPage
 	install := exec.CommandContext(t.Context(), "../../tools/conda.sh", "programs/ansible", "ansible-core=2.20.3")
 	install.Stderr = os.Stderr
 	printed, err := install.Output()

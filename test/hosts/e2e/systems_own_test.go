@@ -20,7 +20,7 @@ import (
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
-// TestSystemsOwnPart boots a group with both examples of docs/own-files.md. The hosts reach AWS, S3 and the
+// TestSystemsOwnPart boots a group with both examples of docs/install.md. The hosts reach AWS, S3 and the
 // registry only through the proxy.
 func TestSystemsOwnPart(t *testing.T) {
 	for s, size := range map[*distros.System]int{distros.Flatcar: 3, distros.FedoraCoreOS: 1} {
