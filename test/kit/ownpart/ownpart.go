@@ -1,4 +1,4 @@
-// Package ownpart writes the examples of docs/own-files.md, and translates them with the real Butane.
+// Package ownpart writes the examples of docs/install.md, and translates them with the real Butane.
 package ownpart
 
 import (
@@ -29,14 +29,14 @@ func Example(t *testing.T, text string) string {
 	t.Helper()
 	root, err := checkout.Root()
 	must(t, err)
-	page, err := os.ReadFile(filepath.Join(root, "docs/own-files.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs/install.md"))
 	must(t, err)
 	for _, m := range regexp.MustCompile("(?m)^```butane\n([^`]*)```|^    +(.*\n)").FindAllStringSubmatch(string(page), -1) {
 		if strings.Contains(m[0], text) {
 			return m[1] + m[2]
 		}
 	}
-	t.Fatalf("docs/own-files.md has no example with %q", text)
+	t.Fatalf("docs/install.md has no example with %q", text)
 	return ""
 }
 
