@@ -69,7 +69,8 @@ func defaultTiming() timing {
 		probe:   time.Second,
 		stagger: 300 * time.Millisecond,
 		idle:    time.Minute,
-		// The queue entry must survive the election of a new leader, and a restart of the agent.
+		// The queue entry must survive the election of a new leader, and a restart of the agent. So a FleetLock
+		// client keeps its place if the agent is away for less than ttl minus renew, which is 40 seconds.
 		ttl:    60 * time.Second,
 		renew:  20 * time.Second,
 		reread: 5 * time.Minute,

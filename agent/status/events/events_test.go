@@ -76,10 +76,10 @@ func TestFileSkipsBadLines(t *testing.T) {
 }
 
 func TestManualHasEachKind(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/events.md")
+	page, err := os.ReadFile("../../../docs/operate.md")
 	for _, kind := range Kinds() {
 		if !bytes.Contains(page, []byte("`"+kind+"`")) {
-			t.Errorf("docs/events.md lacks %s (%v)", kind, err)
+			t.Errorf("docs/operate.md lacks %s (%v)", kind, err)
 		}
 	}
 }
