@@ -12,7 +12,10 @@ const (
 	activityInProgress   = "InProgress"
 	activitySuccessful   = "Successful"
 	activityCancelled    = "Cancelled"
+	activityFailed       = "Failed"
 )
+
+const launchCause = "an instance was started in response to a difference between desired and actual capacity"
 
 // maxActivities limits the number of activities in Cloud.activities. The oldest activities are
 // dropped.
@@ -35,10 +38,11 @@ type activityStep struct {
 	progress int
 }
 
-func (a *activity) ended() bool {
-	s := a.steps[len(a.steps)-1].status
-	return s == activitySuccessful || s == activityCancelled
+func (s activityStep) isLast() bool {
+	return s.status == activitySuccessful || s.status == activityCancelled || s.status == activityFailed
 }
+
+func (a *activity) ended() bool { return a.steps[len(a.steps)-1].isLast() }
 
 func launchDescription(pool bool) string {
 	if pool {
@@ -50,10 +54,8 @@ func launchDescription(pool bool) string {
 // beginActivity logs the start of an activity for an instance. The caller of beginActivity, addStep
 // and endActivity holds c.mu.
 func (c *Cloud) beginActivity(m *machine, what, cause string) {
-	now := c.now()
-	a := &activity{id: uuid(c.ids.activities), group: m.Group, description: what + m.ID, zone: m.Zone, start: now,
-		cause: "At " + now.UTC().Format("2006-01-02T15:04:05Z") + " " + cause + ".",
-		steps: []activityStep{{at: now, status: activityInProgress, progress: 50}}}
+	a := c.addActivity(m.Group, what+m.ID, cause)
+	a.zone = m.Zone
 	if g := c.groupOf(m); g != nil {
 		a.arn = g.arn
 	}
@@ -61,10 +63,19 @@ func (c *Cloud) beginActivity(m *machine, what, cause string) {
 		a.steps[0].status, a.steps[0].progress = activityPreInService, 30
 	}
 	m.act = a
+}
+
+// addActivity logs an activity that is in progress.
+func (c *Cloud) addActivity(group, description, cause string) *activity {
+	now := c.now()
+	a := &activity{id: uuid(c.ids.activities), group: group, description: description, start: now,
+		cause: "At " + now.UTC().Format("2006-01-02T15:04:05Z") + " " + cause + ".",
+		steps: []activityStep{{at: now, status: activityInProgress, progress: 50}}}
 	if len(c.activities) >= maxActivities {
 		c.activities = slices.Delete(c.activities, 0, len(c.activities)-maxActivities+1)
 	}
 	c.activities = append(c.activities, a)
+	return a
 }
 
 // addStep changes the status of an instance's current activity.
@@ -97,7 +108,7 @@ func (a *activity) atStep(s activityStep) xmlActivity {
 	x := xmlActivity{ID: a.id, Group: a.group, ARN: a.arn, Description: a.description, Cause: a.cause,
 		StartTime: timestamp(a.start), StatusCode: s.status, StatusMessage: s.message, Progress: s.progress,
 		Details: `{"Availability Zone":"` + a.zone + `"}`}
-	if s.status == activitySuccessful || s.status == activityCancelled {
+	if s.isLast() {
 		x.EndTime = timestamp(s.at)
 	}
 	return x

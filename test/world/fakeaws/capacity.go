@@ -106,11 +106,14 @@ func (c *Cloud) pickScaleIn(g *group, live []*machine) *machine {
 
 // launchInstance launches one instance. If pool is true, the instance is for the warm pool.
 func (c *Cloud) launchInstance(g *group, pool bool) {
+	if r := c.refusal; r.message != "" && len(g.members) >= r.above {
+		c.failLaunch(g, r.message)
+		return
+	}
 	id := c.ids.instance()
 	ip, err := c.cfg.IPs.Allocate(id)
 	if err != nil {
-		c.emit(Event{Kind: LaunchFailed, Group: g.Name, Note: err.Error()})
-		c.holdOffLaunches(g)
+		c.failLaunch(g, err.Error())
 		return
 	}
 	kind := g.nextType()
@@ -134,7 +137,7 @@ func (c *Cloud) launchInstance(g *group, pool bool) {
 	g.members = append(g.members, m)
 	c.dirty = true
 	c.emit(Event{Kind: Launched, Group: g.Name, Instance: id, Note: ip.String() + " " + m.Zone})
-	c.beginActivity(m, launchDescription(pool), "an instance was started in response to a difference between desired and actual capacity")
+	c.beginActivity(m, launchDescription(pool), launchCause)
 
 	c.callAfter(c.cfg.Timing.TargetFilled, func() {
 		if m.Target == "" {

@@ -38,6 +38,7 @@ type Cloud struct {
 
 	zonesDown   map[string]bool // see SetZoneOutage
 	omitUnknown bool            // see OmitUnknownInstances
+	refusal     refusal         // see RefuseLaunches
 
 	records    map[string]recordSet // address records in Route 53, by name
 	parameters map[string]parameter // parameters in SSM, by name

@@ -112,6 +112,7 @@
 // Cloud.AddFault injects outages, throttling, denied access, delays, malformed responses and
 // responses that are lost after the call took effect, for one service, action or caller.
 // Cloud.SetZoneOutage makes EC2's calls fail as they do during the outage of a zone.
+// Cloud.RefuseLaunches lets launches fail, as with a quota or without capacity.
 // Cloud.StickVolume keeps a volume attaching, detaching or in use.
 // Cloud.SetStaleness makes Describe calls return an earlier state, including earlier tags. Faults
 // and stale responses can also be controlled over HTTP, for example from a shell (see AdminUsage).

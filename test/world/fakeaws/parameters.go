@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// parameter is a secret or the id of an image in SSM's Parameter Store.
+// parameter is a text, a secret or the id of an image in SSM's Parameter Store.
 type parameter struct {
 	Name, Type, Value string
 	Version           int
@@ -84,7 +84,7 @@ func (in ssmInput) check(action string) *Error {
 	return &Error{http.StatusBadRequest, "ValidationException", problem}
 }
 
-var errSSM = &Error{http.StatusBadRequest, "ValidationException", "the emulator only supports GetParameter, DescribeParameters by name, and PutParameter of a SecureString or of an image"}
+var errSSM = &Error{http.StatusBadRequest, "ValidationException", "the emulator only supports GetParameter, DescribeParameters by name, and PutParameter of a String, a SecureString or an image"}
 
 // performSSM reads or writes a parameter. The response is JSON.
 func (c *Cloud) performSSM(req *request) (any, error) {
@@ -132,7 +132,7 @@ func (c *Cloud) ParameterKey(name string) string {
 	return c.parameters[name].keyID
 }
 
-// putParameter writes a secret, or the id of an image. The caller holds c.mu.
+// putParameter writes a text, a secret, or the id of an image. The caller holds c.mu.
 func (c *Cloud) putParameter(in ssmInput) (any, error) {
 	old, exists := c.parameters[in.Name]
 	known := true
@@ -140,7 +140,7 @@ func (c *Cloud) putParameter(in ssmInput) (any, error) {
 	case in.DataType == "aws:ec2:image" && in.Type == "String" && in.Overwrite:
 		// AWS checks the image later. If the image does not exist, the parameter keeps its old value.
 		known = slices.ContainsFunc(c.images, func(i image) bool { return i.id == in.Value }) && !slices.Contains(c.deregistered, in.Value)
-	case in.Type != "SecureString":
+	case in.Type != "SecureString" && (in.Type != "String" || in.DataType != ""):
 		return nil, errSSM
 	case exists && !in.Overwrite:
 		return nil, &Error{http.StatusBadRequest, "ParameterAlreadyExists", "The parameter already exists. To overwrite this value, set the overwrite option in the request to true."}
