@@ -19,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/route53"
 	dnstypes "github.com/aws/aws-sdk-go-v2/service/route53/types"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/servicequotas"
 	"github.com/aws/aws-sdk-go-v2/service/ssm"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"github.com/aws/smithy-go"
@@ -35,6 +36,7 @@ type account struct {
 	dns        *route53.Client
 	s3         *s3.Client
 	ssm        *ssm.Client
+	quotas     *servicequotas.Client
 	warn       func(format string, args ...any)
 }
 
@@ -53,7 +55,7 @@ func (c Command) openAccount(ctx context.Context, region string) (account, error
 		return account{}, fmt.Errorf("init needs AWS credentials, for example from AWS_PROFILE, to check the network and to find the image: %w", err)
 	}
 	return account{aws.ToString(caller.Account), sdk.Region, ec2.NewFromConfig(sdk), autoscaling.NewFromConfig(sdk), route53.NewFromConfig(sdk),
-		s3.NewFromConfig(sdk), ssm.NewFromConfig(sdk), c.warn}, nil
+		s3.NewFromConfig(sdk), ssm.NewFromConfig(sdk), servicequotas.NewFromConfig(sdk), c.warn}, nil
 }
 
 // readError explains a failed request for the value of a flag. If AWS does not know the value, the
@@ -86,7 +88,7 @@ func (a account) complete(ctx context.Context, d *cloudconfig.Deployment, b agen
 	if err := a.checkInstances(ctx, *d); err != nil {
 		return err
 	}
-	if err := a.checkOffered(ctx, *d); err != nil {
+	if err := a.checkLaunches(ctx, *d); err != nil {
 		return err
 	}
 	if err := a.checkLeftovers(ctx, *d); err != nil {
@@ -210,17 +212,35 @@ func (a account) checkInstances(ctx context.Context, d cloudconfig.Deployment) e
 	return nil
 }
 
-// architectureOf returns x86_64 or arm64.
-func (a account) architectureOf(ctx context.Context, instanceType string) (string, error) {
+// checkLaunches refuses an instance type that the group could not launch.
+func (a account) checkLaunches(ctx context.Context, d cloudconfig.Deployment) error {
+	if err := a.checkOffered(ctx, d); err != nil {
+		return err
+	}
+	return a.checkQuota(ctx, d)
+}
+
+// describeType returns an empty description if the region lacks the type.
+func (a account) describeType(ctx context.Context, instanceType string) (none ec2types.InstanceTypeInfo, _ error) {
 	out, err := a.ec2.DescribeInstanceTypes(ctx, &ec2.DescribeInstanceTypesInput{InstanceTypes: []ec2types.InstanceType{ec2types.InstanceType(instanceType)}})
 	if err != nil {
-		return "", a.readError("--instance-type", err)
+		return none, a.readError("--instance-type", err)
 	}
-	for _, t := range out.InstanceTypes {
-		for _, supported := range cmp.Or(t.ProcessorInfo, &ec2types.ProcessorInfo{}).SupportedArchitectures {
-			if supported == ec2types.ArchitectureTypeX8664 || supported == ec2types.ArchitectureTypeArm64 {
-				return string(supported), nil
-			}
+	if len(out.InstanceTypes) == 0 {
+		return none, nil
+	}
+	return out.InstanceTypes[0], nil
+}
+
+// architectureOf returns x86_64 or arm64.
+func (a account) architectureOf(ctx context.Context, instanceType string) (string, error) {
+	t, err := a.describeType(ctx, instanceType)
+	if err != nil {
+		return "", err
+	}
+	for _, supported := range cmp.Or(t.ProcessorInfo, &ec2types.ProcessorInfo{}).SupportedArchitectures {
+		if supported == ec2types.ArchitectureTypeX8664 || supported == ec2types.ArchitectureTypeArm64 {
+			return string(supported), nil
 		}
 	}
 	return "", mistake("%s has no instance type %s for x86_64 or arm64: choose another --instance-type", a.region, instanceType)

@@ -207,7 +207,7 @@ func (c Command) updateInAWS(ctx context.Context, dir string, saved, d cloudconf
 			return err
 		}
 		if err = acc.checkInstances(ctx, d); err == nil && d.InstanceType != saved.InstanceType {
-			err = acc.checkOffered(ctx, d)
+			err = acc.checkLaunches(ctx, d)
 		}
 		if err != nil {
 			return err

@@ -75,6 +75,7 @@ func TestInitObstacles(t *testing.T) {
 	r.fails(t, c.newNetwork(t, "abe").init(), 2, "is in us-east-1e, which has no instance type m7i.large")
 
 	n := c.newNetwork(t, "abc")
+	r.fails(t, n.init()+" --instance-type m7i.xlarge", 2, "is 8: use --instance-type m7i.large,")
 	r.warns(t, n.init(), "no default route leads out of subnet-.*, subnet-.*, subnet-")
 
 	gateway, err := c.ec2.CreateInternetGateway(ctx, &ec2.CreateInternetGatewayInput{})
@@ -112,7 +113,7 @@ func TestInitObstacles(t *testing.T) {
 	r.warns(t, n.init()+" --format cloudformation", "CreateBackupBucket=false", "unless that belongs to the stack")
 
 	t.Log("the operator has only the permissions that release 636d9e95 needed")
-	r.withAWS(t, oldPermissions(t)).warns(t, n.init(), "ec2:DescribeInstanceTypeOfferings", "s3:ListBucket", "ssm:GetParameter",
+	r.withAWS(t, oldPermissions(t)).warns(t, n.init(), "ec2:DescribeInstanceTypeOfferings", "servicequotas:GetServiceQuota", "s3:ListBucket", "ssm:GetParameter",
 		"route53:ListHostedZonesByVPC", "ec2:DescribeRouteTables", "ec2:GetEbsDefaultKmsKeyId")
 }
 
@@ -124,15 +125,18 @@ func action(req *http.Request) string {
 	return form.Get("Action")
 }
 
-// withDiskKey adds the default key for EBS, which moto lacks.
+// withDiskKey adds the default key for EBS and a quota of 8 vCPUs, which moto lacks.
 func withDiskKey(t *testing.T, key string) http.HandlerFunc {
 	proxy := motoProxy(t)
 	return func(w http.ResponseWriter, req *http.Request) {
-		if action(req) != "GetEbsDefaultKmsKeyId" {
+		switch {
+		case strings.HasSuffix(req.Header.Get("X-Amz-Target"), ".GetServiceQuota"):
+			fmt.Fprint(w, `{"Quota": {"Value": 8.0}}`)
+		case action(req) == "GetEbsDefaultKmsKeyId":
+			fmt.Fprint(w, "<GetEbsDefaultKmsKeyIdResponse><kmsKeyId>"+key+"</kmsKeyId></GetEbsDefaultKmsKeyIdResponse>")
+		default:
 			proxy.ServeHTTP(w, req)
-			return
 		}
-		fmt.Fprint(w, "<GetEbsDefaultKmsKeyIdResponse><kmsKeyId>"+key+"</kmsKeyId></GetEbsDefaultKmsKeyIdResponse>")
 	}
 }
 
