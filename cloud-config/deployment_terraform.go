@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 var (
@@ -36,7 +37,7 @@ func (p plan) fill(template string, more values) []byte {
 
 func (p plan) waitFile() File {
 	giveUp := int(p.config.Lifecycle.LaunchTimeout.Seconds()) + hookTimeout
-	return File{waitScript, 0o755, p.fill(waitText, values{"GiveUpSeconds": giveUp, "LaunchHook": launchHook})}
+	return File{waitScript, 0o755, p.fill(waitText, values{"GiveUpSeconds": giveUp, "LaunchHook": launchHook, "ClusterTag": model.ClusterTagKey})}
 }
 
 // terraformFiles returns a directory that Terraform can apply.

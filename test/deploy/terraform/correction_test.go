@@ -16,10 +16,8 @@ func TestCorrections(t *testing.T) {
 	r.sh(t, m.command(t, "README.md", "bin/quorumd init")+" --etcd-version "+wrongEtcd+"\nterraform -chdir=etcd init")
 	r.fails(t, impatient, 1, "etcd has not formed")
 
-	t.Log("the correction starts no refresh while the first instances wait")
-	r.fails(t, update+"3.6.16\n"+impatient, 1, "etcd has not formed")
-	nodes.abandon(t)
-	r.sh(t, apply)
+	t.Log("the correction replaces the first instances, and needs no refresh")
+	r.sh(t, update+"3.6.16\n"+apply)
 	nodes.check(t, "222", 0)
 
 	t.Log("a wrong update fails, and so does its repetition")
