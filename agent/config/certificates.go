@@ -111,3 +111,6 @@ func (l *loader) setCertificateFiles(c *Config) {
 		}
 	}
 }
+
+// CAState returns the SSM parameter that says whether an etcd has started with the CA.
+func (c Certificates) CAState() string { return c.CA + "-state" }

@@ -39,7 +39,11 @@ func (n *node) issuer(ctx context.Context, on platform.Platform, image etcdImage
 			if err != nil {
 				return err
 			}
-			return wait.check(ctx, g, time.Now())
+			if err := wait.check(ctx, g, time.Now()); err != nil {
+				return err
+			}
+			n.markCAUnused(ctx, aws, g)
+			return nil
 		}
 	}
 	i := issuer.New(cfg)

@@ -120,6 +120,8 @@ type node struct {
 	events  atomic.Pointer[eventsync.Keeper]
 	// ca is also nil if the agents issue no certificates.
 	ca atomic.Pointer[cachange.Observer]
+	// caState is nil unless the CA can still count as unused.
+	caState atomic.Pointer[lifecycle.CAState]
 
 	changingAccess sync.Mutex
 	// applications is nil until the cluster has one.
@@ -206,7 +208,9 @@ func (n *node) waitAndRun(ctx context.Context, g *errgroup.Group, rec model.Reco
 		return err
 	}
 	if renewal != nil && aws != nil { // a CA in a file is no evidence of a cluster
-		self.CACreated = renewal.CACreated()
+		if self.CACreated, err = n.caAsWitness(ctx, aws, rec, renewal.CACreated()); err != nil {
+			return err
+		}
 	}
 	p := parts{Platform: on, conn: conn, address: id.PrivateIP.String(), cluster: cluster, issuer: renewal}
 	if self, err = n.connect(ctx, self, &p); err != nil {
@@ -422,25 +426,4 @@ func (n *node) connect(ctx context.Context, self model.Self, p *parts) (_ model.
 	p.client, err = etcd.New(etcd.Config{Cluster: p.cluster, Group: n.cfg.LockGroup(), Self: self, TLS: n.certs.Client, PeerTLS: n.certs.Peer, MetricsURL: ports.Metrics,
 		Username: n.cfg.Etcd.Username, PasswordFile: n.cfg.Etcd.PasswordFile, DialContext: p.unit.Routes().Dial, Log: n.log})
 	return self, err
-}
-
-// beforeStart returns what must succeed before the agent starts etcd.
-func (n *node) beforeStart(issued *issuer.Issuer) func(context.Context) error {
-	return func(ctx context.Context) error {
-		if o := n.ca.Load(); o != nil {
-			if rec, err := n.store.Load(); err == nil && !rec.EtcdStarted {
-				if err := o.Inherit(ctx); err != nil {
-					return err
-				}
-			}
-			o.Follow(ctx)
-		}
-		if err := n.refuseEndedCAs(issued); err != nil {
-			return err
-		}
-		if b := n.backups.Load(); b != nil {
-			return b.BeforeStart(ctx)
-		}
-		return nil
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
@@ -41,6 +42,9 @@ func witnessSuites() []suite {
 		{name: "the cluster tag deleted, and only the CA left", cfg: onlyCA, size: 1, waits: true, scenarios: []scenario{
 			{name: "bootstrap --fresh --discard", within: 2 * time.Minute, run: tagDeletedWithCA},
 			{name: "the CA deleted instead of the tag", within: 2 * time.Minute, run: caDeleted},
+		}},
+		{name: "a first attempt that fails", cfg: onlyCA, fresh: true, waits: true, scenarios: []scenario{
+			{name: "the quota holds two of three instances", within: 3 * time.Minute, blind: true, run: failedFirstAttempt},
 		}},
 		{name: "the same cluster name in two groups", cfg: namedCluster, size: 1, waits: true, scenarios: []scenario{
 			{name: "the second group has another launch template", within: 2 * time.Minute, run: sameClusterName},
@@ -167,6 +171,38 @@ func tagDeletedWithCA(w *world) error {
 	h := w.scaleToOne()
 	must(w.awaitOperatorNeeded(h, namesRemedy))
 	return w.discard(h)
+}
+
+// failedFirstAttempt deletes a group whose two instances have created the CA. The next group must start without an
+// operator. After its cluster has served, the same CA must prevent an empty one.
+func failedFirstAttempt(w *world) error {
+	w.Cloud.RefuseLaunches(fakeaws.QuotaExceeded, 2)
+	must(w.Launch(3))
+	must(w.await("two machines", func() error {
+		if n := len(w.Hosts()); n != 2 {
+			return fmt.Errorf("the fleet has %d", n)
+		}
+		return nil
+	}))
+	for _, h := range w.Hosts() {
+		must(w.awaitReason(h.ID, string(model.AwaitCapacity)))
+	}
+	ca, created := w.Cloud.Parameter(processhosts.CAParameter), time.Now()
+	must(w.Cloud.DeleteGroup(processhosts.Group, true))
+	must(w.await("the end of the group", func() error {
+		// The CA must be older than the next instance, and a certificate has only whole seconds.
+		if _, exists := w.Cloud.Group(processhosts.Group); exists || time.Since(created) < time.Second {
+			return errors.New("it exists, or the CA is too new")
+		}
+		return nil
+	}))
+	w.Cloud.RefuseLaunches("", 0)
+	must(w.Launch(1))
+	get(w.Settle(w.ctx))
+	if ca == "" || w.Cloud.Parameter(processhosts.CAParameter) != ca {
+		return errors.New("the cluster does not use the CA of the first attempt")
+	}
+	return tagDeletedWithCA(w)
 }
 
 // discard requests an empty cluster, and starts a writer that does not expect the old writes.

@@ -71,6 +71,8 @@ func (c Cluster) Needed() []Request {
 		c.tagInstance(caller, lifecycle.MemberTag),
 		request("ssm:GetParameter", c.parameter("ca")),
 		request("ssm:PutParameter", c.parameter("ca"), "ssm:Overwrite", "false"),
+		request("ssm:GetParameter", c.parameter("ca-state")),
+		request("ssm:PutParameter", c.parameter("ca-state"), "ssm:Overwrite", "true"),
 		request("ssm:GetParameter", c.parameter("image")),
 		request("ssm:PutParameter", c.parameter("image"), "ssm:Overwrite", "true"),
 		request("route53:ListResourceRecordSets", "arn:aws:route53:::hostedzone/"+c.Zone),
