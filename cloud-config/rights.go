@@ -40,7 +40,7 @@ func (a arns) regionalARN(service, resource string) any {
 // optionalRights returns the IAM statements that only some options and configurations need.
 func optionalRights(o Options, c config.Config, a arns) []object {
 	return slices.Concat(volumeRights(c, a), backupRights(c, a), keyRights(c, a), endpointRights(c.Endpoint, a), imageRights(c.Image, a),
-		secretRights("CertificateAuthority", c.Certificates.CA, ownKey(c.Certificates.KMSKey), a),
+		secretRights("CertificateAuthority", c.Certificates.CA, ownKey(c.Certificates.KMSKey), a), caStateRights(c.Certificates, a),
 		secretRights("BackupKey", c.Backup.Encryption.KeyParameter, ownKey(c.Certificates.KMSKey), a),
 		downloadRights("ReadBinary", o.Binary.URL, a), downloadRights("ReadOwnPart", bundlePlace(o.OwnURL, "*"), a))
 }
@@ -64,11 +64,24 @@ func imageRights(i config.Image, a arns) []object {
 	if i.Parameter == "" {
 		return nil
 	}
+	return parameterRights("ImageOfNewInstances", i.Parameter, a)
+}
+
+// caStateRights returns the IAM statements with which agents record whether an etcd has started with the CA.
+func caStateRights(c config.Certificates, a arns) []object {
+	if c.CA == "" {
+		return nil
+	}
+	return parameterRights("StateOfCertificateAuthority", c.CAState(), a)
+}
+
+// parameterRights returns the IAM statement for an SSM parameter that each node may read and overwrite.
+func parameterRights(sid, name string, a arns) []object {
 	return []object{{
-		{key: "Sid", value: "ImageOfNewInstances"},
+		{key: "Sid", value: sid},
 		{key: "Effect", value: "Allow"},
 		{key: "Action", value: []string{"ssm:GetParameter", "ssm:PutParameter"}},
-		{key: "Resource", value: a.regionalARN("ssm", "parameter"+i.Parameter)},
+		{key: "Resource", value: a.regionalARN("ssm", "parameter"+name)},
 	}}
 }
 
@@ -96,7 +109,7 @@ func secretRights(what, name, kmsKey string, a arns) []object {
 		out = append(out, object{
 			{key: "Sid", value: "Encrypt" + what},
 			{key: "Effect", value: "Allow"},
-			{key: "Action", value: []string{"kms:Decrypt", "kms:Encrypt"}},
+			{key: "Action", value: []string{"kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"}}, // SSM's advanced tier needs the last one
 			{key: "Resource", value: kmsKey},
 		})
 	}

@@ -336,7 +336,15 @@ Resources:
                 Action:
                   - kms:Decrypt
                   - kms:Encrypt
+                  - kms:GenerateDataKey
                 Resource: arn:aws:kms:eu-central-1:123456789012:key/1234abcd
+              - Sid: StateOfCertificateAuthority
+                Effect: Allow
+                Action:
+                  - ssm:GetParameter
+                  - ssm:PutParameter
+                Resource:
+                  Fn::Sub: arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter/payments/ca-state
     # The group needs this role, so no instance starts before the bucket is created. If the bucket
     # exists already, nodes could otherwise restore its backup, and the rollback would terminate them.
     Metadata:

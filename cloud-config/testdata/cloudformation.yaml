@@ -324,6 +324,13 @@ Resources:
                 Condition:
                   StringNotEquals:
                     ssm:Overwrite: "true"
+              - Sid: StateOfCertificateAuthority
+                Effect: Allow
+                Action:
+                  - ssm:GetParameter
+                  - ssm:PutParameter
+                Resource:
+                  Fn::Sub: arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter/quorumd/${ClusterName}/ca-state
     # The group needs this role, so no instance starts before the bucket is created. If the bucket
     # exists already, nodes could otherwise restore its backup, and the rollback would terminate them.
     Metadata:
@@ -563,7 +570,7 @@ Resources:
                             },
                             {
                               "name": "20-quorumd-stop.conf",
-                              "contents": "# The comments of this file are in quorumd's repository, in units/20-quorumd-stop.conf.\n\n[Unit]\nAfter=docker.service\n\n[Service]\nExecStartPost=-/usr/bin/timeout 5 /bin/sh -c 'echo -900 >/proc/$$(/usr/bin/docker inspect --format {{.State.Pid}} etcd-member)/oom_score_adj'\nExecStopPost=\nExecStopPost=-/usr/bin/docker stop etcd-member\nExecStopPost=-/usr/bin/docker rm -f etcd-member\nTimeoutStopSec=20s\n"
+                              "contents": "# The comments of this file are in quorumd's repository, in units/20-quorumd-stop.conf.\n\n[Unit]\nAfter=docker.service\n\n[Service]\nEnvironment=HTTP_PROXY= HTTPS_PROXY= http_proxy= https_proxy=\nExecStartPost=-/usr/bin/timeout 5 /bin/sh -c 'echo -900 >/proc/$$(/usr/bin/docker inspect --format {{.State.Pid}} etcd-member)/oom_score_adj'\nExecStopPost=\nExecStopPost=-/usr/bin/docker stop etcd-member\nExecStopPost=-/usr/bin/docker rm -f etcd-member\nTimeoutStopSec=20s\n"
                             }
                           ]
                         },

@@ -138,6 +138,7 @@ write_files:
       After=docker.service
 
       [Service]
+      Environment=HTTP_PROXY= HTTPS_PROXY= http_proxy= https_proxy=
       ExecStartPost=-/usr/bin/timeout 5 /bin/sh -c 'echo -900 >/proc/$$(/usr/bin/docker inspect --format {{.State.Pid}} etcd-member)/oom_score_adj'
       ExecStopPost=
       ExecStopPost=-/usr/bin/docker stop etcd-member

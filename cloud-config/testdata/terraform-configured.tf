@@ -388,9 +388,19 @@ resource "aws_iam_role_policy" "etcd" {
         "Effect" : "Allow",
         "Action" : [
           "kms:Decrypt",
-          "kms:Encrypt"
+          "kms:Encrypt",
+          "kms:GenerateDataKey"
         ],
         "Resource" : "arn:aws:kms:eu-central-1:123456789012:key/1234abcd"
+      },
+      {
+        "Sid" : "StateOfCertificateAuthority",
+        "Effect" : "Allow",
+        "Action" : [
+          "ssm:GetParameter",
+          "ssm:PutParameter"
+        ],
+        "Resource" : "arn:${data.aws_partition.current.partition}:ssm:${local.quorumd_region}:${data.aws_caller_identity.current.account_id}:parameter/payments/ca-state"
       }
     ]
   })

@@ -466,6 +466,15 @@ resource "aws_iam_role_policy" "etcd" {
             "ssm:Overwrite" : "true"
           }
         }
+      },
+      {
+        "Sid" : "StateOfCertificateAuthority",
+        "Effect" : "Allow",
+        "Action" : [
+          "ssm:GetParameter",
+          "ssm:PutParameter"
+        ],
+        "Resource" : "arn:${data.aws_partition.current.partition}:ssm:${local.quorumd_region}:${data.aws_caller_identity.current.account_id}:parameter/quorumd/${var.name}/ca-state"
       }
     ]
   })
@@ -645,7 +654,7 @@ resource "aws_launch_template" "etcd" {
           },
           {
             "name": "20-quorumd-stop.conf",
-            "contents": "# The comments of this file are in quorumd's repository, in units/20-quorumd-stop.conf.\n\n[Unit]\nAfter=docker.service\n\n[Service]\nExecStartPost=-/usr/bin/timeout 5 /bin/sh -c 'echo -900 >/proc/$$(/usr/bin/docker inspect --format {{.State.Pid}} etcd-member)/oom_score_adj'\nExecStopPost=\nExecStopPost=-/usr/bin/docker stop etcd-member\nExecStopPost=-/usr/bin/docker rm -f etcd-member\nTimeoutStopSec=20s\n"
+            "contents": "# The comments of this file are in quorumd's repository, in units/20-quorumd-stop.conf.\n\n[Unit]\nAfter=docker.service\n\n[Service]\nEnvironment=HTTP_PROXY= HTTPS_PROXY= http_proxy= https_proxy=\nExecStartPost=-/usr/bin/timeout 5 /bin/sh -c 'echo -900 >/proc/$$(/usr/bin/docker inspect --format {{.State.Pid}} etcd-member)/oom_score_adj'\nExecStopPost=\nExecStopPost=-/usr/bin/docker stop etcd-member\nExecStopPost=-/usr/bin/docker rm -f etcd-member\nTimeoutStopSec=20s\n"
           }
         ]
       },
