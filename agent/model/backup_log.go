@@ -101,6 +101,8 @@ type ShortLog struct {
 	// Confirmed is the last mark that can be restored. It is zero if the log adds nothing to the snapshot.
 	Confirmed LogPoint
 	Why       string
+	// Lossless reports whether the snapshot itself has all writes of the log.
+	Lossless bool
 }
 
 func (s ShortLog) Error() string { return "not all of the stored log can be used: " + s.Why }

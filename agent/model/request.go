@@ -34,6 +34,8 @@ type Request struct {
 	// Newest reports whether the operator has named no snapshot, and expects the newest one.
 	// OtherCluster allows a snapshot of another cluster.
 	Newest, OtherCluster bool
+	// AcceptsGap reports whether the operator has accepted that the log is used only up to Snapshot.Log.
+	AcceptsGap bool
 	// Abandon lists instances that the recovery treats as terminated, although EC2 cannot terminate
 	// them. Their ids are separated by commas.
 	Abandon string
@@ -57,7 +59,7 @@ const (
 	// RestoreSnapshot starts a new cluster from a backup after all data of the cluster is lost
 	// (quorumd recover). Before the agent accepts the request, it reserves the lost cluster in the
 	// backup store, so that no other node restores it, too. Fields: Snapshot, Newest,
-	// OtherCluster, Abandon.
+	// OtherCluster, AcceptsGap, Abandon.
 	RestoreSnapshot RequestKind = "restore-snapshot"
 	// AllowRecovery allows the agents to continue with the data that is left after the cluster has
 	// permanently lost its quorum (quorumd recover, on a node with data). Field: Abandon.

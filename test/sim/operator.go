@@ -47,6 +47,9 @@ func (a *agent) submit(r model.Request, timeout time.Duration, callback func(ans
 	if callback == nil {
 		callback = func(model.AnswerRequest, bool) {}
 	}
+	if r.Newest {
+		r = a.w.acceptGap(r)
+	}
 	r.Arrived = a.m.clock()
 	r.ID = a.Request(r)
 	a.answers[r.ID], a.requests[r.ID] = callback, r.Kind

@@ -86,7 +86,11 @@ func (w *world) requestRestore(losses int) {
 				m.terminate() // an operator must terminate a learner whose cluster has no voter left
 				continue
 			}
-			if m.agent == nil || store.rng.IntN(2) == 0 || w.restoresAlone() && m.agent.Reason(model.ConcernJoin) != model.StoreConflict {
+			if m.agent == nil || store.rng.IntN(2) == 0 {
+				continue
+			}
+			asks := m.agent.Reason(model.ConcernJoin) == model.StoreConflict || m.agent.Reason(model.ConcernElection) == model.QuorumLost
+			if w.restoresAlone() && !asks {
 				continue
 			}
 			if w.opt.Volumes && !m.advisedToRecover() {

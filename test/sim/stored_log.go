@@ -158,6 +158,19 @@ func (l *storedLog) replay(b storedBackup, to model.LogPoint) (storedBackup, err
 	return b, nil
 }
 
+// acceptGap returns the request of an operator who has added the flag --revision, if quorumd recover asks for it.
+func (w *world) acceptGap(r model.Request) model.Request {
+	for _, b := range w.backups.all {
+		if b.Name != r.Snapshot.Name {
+			continue
+		}
+		if reached := w.log.whole(b, func(logMark) bool { return true }); reached.Index < w.log.withLog(b).Log.Index {
+			r.AcceptsGap, r.Snapshot.Log = true, reached
+		}
+	}
+	return r
+}
+
 // checkLogUsed checks LogUsed for a machine that continues a cluster with the entries up to an index.
 func (m *machine) checkLogUsed(old *cluster, index uint64) {
 	w := m.w

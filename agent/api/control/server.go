@@ -76,6 +76,8 @@ type Request struct {
 	// --other-cluster.
 	Newest       bool `json:"newest,omitempty"`
 	OtherCluster bool `json:"other_cluster,omitempty"`
+	// LogEnd is set if the operator has accepted a gap. It is where the data ends, or zero for the snapshot alone.
+	LogEnd *model.LogPoint `json:"log_end,omitempty"`
 	// Abandon has the ids of instances, separated by commas.
 	Abandon string `json:"abandon,omitempty"`
 	Discard bool   `json:"discard,omitempty"`
@@ -225,6 +227,7 @@ func readRequest(body io.Reader) (model.Request, error) {
 			return out, errors.New("a snapshot is required")
 		}
 		want.Snapshot, want.Abandon, want.Newest, want.OtherCluster = out.Snapshot, out.Abandon, out.Newest, out.OtherCluster
+		want.AcceptsGap = out.AcceptsGap
 	case model.LockSlots:
 		want.Slots = out.Slots
 	default:
@@ -243,6 +246,9 @@ func (r Request) policy() model.Request {
 		Newest: r.Newest, OtherCluster: r.OtherCluster, Until: r.Until.UTC()}
 	if r.Snapshot != nil {
 		out.Snapshot = r.Snapshot.Stored()
+	}
+	if r.LogEnd != nil {
+		out.AcceptsGap, out.Snapshot.Log = true, *r.LogEnd
 	}
 	return out
 }

@@ -139,11 +139,11 @@ func (s Successor) replay(ctx context.Context, dir string, b backup.Snapshot, to
 	short := replay.Short{}
 	switch {
 	case errors.As(err, &short) && b.Lacks(short.Confirmed) && short.Confirmed.Index < to.Index:
-		return nil, model.ShortLog(short)
+		return nil, model.ShortLog{Confirmed: short.Confirmed, Why: short.Why}
 	case errors.As(err, &short):
 		return nil, model.ShortLog{Why: short.Why}
 	case err == nil && result.File == nil:
-		return nil, model.ShortLog{Why: "the snapshot already has its last entry"}
+		return nil, model.ShortLog{Why: "the snapshot already has its last entry", Lossless: true}
 	}
 	return result.File, err
 }

@@ -21,7 +21,8 @@
 //
 //  1. restore_choice.go decides which backup is restored. It follows the clusters in the backup store
 //     to the last one that has started, and takes the newest backup there. By default, only a final
-//     backup is restored without an operator. The stored log continues the backup (stored_log.go).
+//     backup is restored without an operator. The stored log continues the backup. If a replay cannot reach
+//     its end, only an operator gives up the rest (stored_log.go).
 //  2. restore.go proves that no voter is left, and reserves the restore for one node. It shares the
 //     rule of the package restorerules with the command quorumd restore.
 //

@@ -69,6 +69,9 @@ func Allow(p *know.Pass, r model.Request) model.Verdict {
 		if ver, waits := giveUpVolumes(p, rec, r); waits {
 			return ver
 		}
+		if ver, due := shortenLog(p, rec); due {
+			return ver
+		}
 		return know.Accept(r, allowedText)
 	}
 	// This node already takes part, but another survivor possibly waits for this request.

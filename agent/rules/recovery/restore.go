@@ -141,7 +141,7 @@ func restoresAlready(r *model.Recovery, request model.Request) bool {
 		return false
 	}
 	s := request.Snapshot
-	return r.Snapshot.Name == s.Name && r.Snapshot.SHA256 == s.SHA256
+	return r.Snapshot.Name == s.Name && r.Snapshot.SHA256 == s.SHA256 && acceptedLog(request, r.Snapshot.Log) == r.Snapshot.Log
 }
 
 // beginRestore returns the next step to restore a snapshot: the checks that no other data of the
@@ -180,11 +180,14 @@ func answerRestore(p *know.Pass, r model.Request, old *model.Recovery) model.Ver
 	have, _, claim := dataOwner(p, old)
 	build := p.View.Outcomes[model.BuildSuccessor{Token: fence.Successor(p, old).Token()}.Key()]
 	_, shortened := build.Result.(model.ShortLog)
+	gap, hasGap := gapInLog(p, old)
 	switch {
 	// The node has not reserved the data in the backup store yet. restoreData returns the action for
 	// that.
 	case claim != nil:
 		return model.Verdict{Reason: model.Recovering, Detail: "reserving the data in the backup store: " + p.View.Outcomes[claim.Key()].LastErr}
+	case have.Instance == p.View.Self.Instance && hasGap:
+		return know.Refuse(r, model.RequestRefused, gap.String())
 	case have.Instance == p.View.Self.Instance && build.Failures > 0 && !shortened:
 		return know.Refuse(r, model.RequestRefused, "this node already tries to restore "+r.Snapshot.String()+", but fails: "+build.LastErr+"; to choose another backup, add --snapshot NAME")
 	case have.Instance == p.View.Self.Instance:
@@ -331,7 +334,7 @@ func restoreData(p *know.Pass, rec model.Record, next *model.Proposal) model.Ver
 	case !know.ReadSince(p, model.SourceGroup, g, since) || !read:
 		return model.Verdict{Reason: model.Recovering, Detail: "reading the group and the backup store again: " + p.View.Store.Err}
 	}
-	if ver, wait := shortenLog(p, rec); wait {
+	if ver, wait := afterShortLog(p, rec); wait {
 		return ver
 	}
 	build := buildAction(p, r, next, "lost-")

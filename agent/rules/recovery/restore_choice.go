@@ -276,7 +276,7 @@ func prepareRestore(p *know.Pass, r model.Request) (s model.StoredSnapshot, ver 
 	c := ChooseBackup(p, cmp.Or(tagged, s.Cluster()))
 	s.Final, s.Log = c.HasAllWrites(s) && c.rival == 0, model.LogPoint{}
 	if r.Newest && c.Is(s) {
-		s.Log = c.Backup.Log
+		s.Log = acceptedLog(r, c.Backup.Log)
 	}
 	copiesNewest := r.OtherCluster && r.Newest && c.Found()
 	ownerUnknown := p.View.Store.Value[c.Last].Group == ""

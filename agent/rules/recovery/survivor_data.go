@@ -51,7 +51,7 @@ func buildData(p *know.Pass, rec model.Record, next *model.Proposal) model.Verdi
 	if ver, wait := chooseData(p, rec); wait {
 		return ver
 	}
-	if ver, wait := shortenLog(p, rec); wait {
+	if ver, wait := afterShortLog(p, rec); wait {
 		return ver
 	}
 	if ver, wait := compareBackup(p, rec); wait {

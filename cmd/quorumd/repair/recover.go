@@ -30,9 +30,9 @@ for.
 
 If some nodes still have data, run it on one of them. With --yes, it allows the agents to form
 a new cluster with the newest data that is left. They wait for this permission if
-recover.survivors is 'ask', or if a volume with newer data may still exist. With etcd.volume, new
-nodes fetch such volumes themselves. If they cannot read one within five minutes, this command
-names it, and --yes gives up its last writes.
+recover.survivors is 'ask', if the stored log is newer but damaged, or if a volume with newer data
+may still exist. With etcd.volume, new nodes fetch such volumes themselves. If they cannot read
+one within five minutes, this command names it, and --yes gives up its last writes.
 
 If all members are lost, run it on a new node. With --yes, this node restores the newest backup
 as a new cluster, and the other nodes join it. Before that, the agent checks for 15 seconds that
@@ -141,7 +141,9 @@ func runRecover(ctx context.Context, a *cli.App, o recoverOptions) error {
 	}
 	var gap error
 	if request.Newest && !needsNoRecovery(s) {
-		gap = tryRecovery(ctx, a, &r, o)
+		if gap = tryRecovery(ctx, a, &r, o); o.revision != 0 {
+			request.LogEnd = &r.Log
+		}
 	}
 	explainRecovery(a, r, s)
 	if !hasData {

@@ -27,6 +27,7 @@ func logSuites() []suite {
 		{name: "the log after a loss", cfg: withLog, scenarios: []scenario{
 			{name: "all machines lost, then recover with a damaged log", within: 4 * time.Minute, run: recoverWithLog},
 			{name: "a survivor that is behind the log", within: 3 * time.Minute, run: survivorBehindLog},
+			{name: "a survivor that is behind a damaged log", within: 4 * time.Minute, run: survivorBehindDamage},
 		}},
 		{name: "the log in S3, with TLS and authentication", cfg: logAsFromInit, size: 1, waits: true, scenarios: []scenario{
 			{name: "keys with odd names written back", within: 2 * time.Minute, run: undeleteOddKeys},
@@ -185,6 +186,15 @@ func restoreLatest(w *world) error {
 	return w.awaitSuccessor(old)
 }
 
+// cutLastSegment damages the segment with the last mark, and returns that mark. No recovery needs a later segment.
+func (w *world) cutLastSegment(id model.ClusterID) model.LogPoint {
+	end := get(w.store().LogAfter(w.ctx, w.newestBackup(id))).Mark
+	for _, segment := range get(filepath.Glob(w.storePath(fmt.Sprintf("log/%s/*/*/*/%020d-*.zst", id, end.Index)))) {
+		must(os.Truncate(segment, 10))
+	}
+	return end
+}
+
 // recoverWithLog needs the writes up to a damaged segment, and a report that says where the data ends.
 func recoverWithLog(w *world) error {
 	holderDies := w.holdLocks()
@@ -197,11 +207,7 @@ func recoverWithLog(w *world) error {
 	w.writer.Stop()
 	nodes := w.loseAll()
 	holderDies()
-	// A segment without a mark can follow the last mark. No recovery needs that one.
-	end := get(w.store().LogAfter(w.ctx, w.newestBackup(old))).Mark
-	for _, segment := range get(filepath.Glob(w.storePath(fmt.Sprintf("log/%s/*/*/*/%020d-*.zst", old, end.Index)))) {
-		must(os.Truncate(segment, 10))
-	}
+	end := w.cutLastSegment(old)
 	var exit *exec.ExitError
 	if out, err := w.restore(nodes[0], "--dry-run", "--latest"); !errors.As(err, &exit) || exit.ExitCode() != 6 {
 		return fmt.Errorf("a dry run that cannot read all of the log must exit with 6, got %v:\n%s", err, out)
@@ -220,7 +226,7 @@ func recoverWithLog(w *world) error {
 		return fmt.Errorf("quorumd recover does not say what the log adds:\n%s", out)
 	}
 	w.revision()
-	must(errors.Join(w.hasKeys(saved), w.awaitLog(nodes[0], 0, "not all of the stored log can be used")))
+	must(w.hasKeys(saved))
 	w.startWriter()
 	must(errors.Join(w.awaitSuccessor(old), w.hasOnlyLongLock()))
 	if out, _ := w.command(nodes[0], "status"); !strings.Contains(out, "of its log, up to revision") || strings.Contains(out, end.String()) {
@@ -229,18 +235,49 @@ func recoverWithLog(w *world) error {
 	return nil
 }
 
-// survivorBehindLog is like staleSurvivor, but only the log has the writes that the survivor has missed.
-func survivorBehindLog(w *world) error {
+// stopBehindLog switches a follower off, and then the others. Only the log has the writes that this follower has
+// missed. It returns these writes, and the machines, the follower first.
+func (w *world) stopBehindLog() (saved map[string]int64, ids []string) {
 	ids, leader := w.followers()
 	if ids[0] == w.awaitStoredLog().ID {
 		slices.Reverse(ids)
 	}
 	must(w.PowerOff(ids[0]))
 	must(w.awaitWrites(w.writer.Acked() + 20))
-	saved, old := w.writtenKeys(), w.clusterID()
+	saved = w.writtenKeys()
 	w.awaitStoredLog()
-	must(errors.Join(w.PowerOff(ids[1]), w.PowerOff(leader), w.PowerOn(ids[0])))
-	must(w.awaitRecovery(ids[1], leader))
+	must(w.awaitWrites(w.writer.Acked() + 20)) // so the last segment has none of the saved writes
+	w.awaitStoredLog()
+	must(errors.Join(w.PowerOff(ids[1]), w.PowerOff(leader)))
+	return saved, []string{ids[0], ids[1], leader}
+}
+
+// survivorBehindLog is like staleSurvivor, but only the log has the writes that the survivor has missed.
+func survivorBehindLog(w *world) error {
+	old := w.clusterID()
+	saved, ids := w.stopBehindLog()
+	must(w.PowerOn(ids[0]))
+	must(w.awaitRecovery(ids[1:]...))
+	must(w.hasKeys(saved))
+	w.startWriter()
+	return w.awaitSuccessor(old)
+}
+
+// survivorBehindDamage needs a question before the end of the log is given up, and then the writes before it.
+func survivorBehindDamage(w *world) error {
+	old := w.clusterID()
+	saved, ids := w.stopBehindLog()
+	w.writer.Stop()
+	w.cutLastSegment(old)
+	must(errors.Join(w.PowerOn(ids[0]), w.Cloud.TerminateInstance(ids[1]), w.Cloud.TerminateInstance(ids[2])))
+	h := w.Host(ids[0])
+	must(w.awaitAdvice(h, `gives up writes up to revision(?s:.*)quorumd recover --yes`))
+	if out := get(w.command(h, "recover")); !strings.Contains(out, "was cut or changed") {
+		return fmt.Errorf("quorumd recover does not name the damage:\n%s", out)
+	}
+	w.AllowNewCluster()
+	get(w.runRecover(h))
+	w.revision()
 	must(w.hasKeys(saved))
 	w.startWriter()
 	return w.awaitSuccessor(old)

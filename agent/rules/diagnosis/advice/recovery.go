@@ -22,10 +22,10 @@ func (a *Adviser) RecoveryStep() model.NextStep {
 		return a.Advise(problem.BringBackupKey).On(self)
 	case step.Fails:
 		return cmp.Or(a.Election().Remedy, a.Advise(problem.CorrectRecovery).On(self))
-	case r.Open() && r.Snapshot.Name != "":
-		return a.Wait(a.Advise(problem.AwaitRestore), ACopy, a.Stalled(problem.RestoreStalls, string(self), self))
 	case step.Undecided:
 		return a.Advise(problem.AllowHere).On(self)
+	case r.Open() && r.Snapshot.Name != "":
+		return a.Wait(a.Advise(problem.AwaitRestore), ACopy, a.Stalled(problem.RestoreStalls, string(self), self))
 	case mayNeedTermination(a.Pass):
 		return cmp.Or(UnknownVoterStep(a.Pass), a.Advise(problem.TerminateTheLost))
 	}
