@@ -10,9 +10,22 @@ import (
 	"github.com/quorumd/quorumd/agent/rules/backuprules"
 )
 
-// Holes returns the parts of a range after a point that no segment has. It reads only the names of the files.
+// Holes returns the parts of a range after a point that no segment has. It reads only the list of the files.
 func (s *Store) Holes(ctx context.Context, r LogRange, after model.LogPoint) ([]backuprules.Hole, error) {
-	return s.holes(ctx, r, after, func(Segment) bool { return true })
+	return s.holes(ctx, r, after, Segment.mayBeWhole)
+}
+
+// Before returns the part of a range that ends with its last mark between a point and a hole. Its Mark is zero without one.
+func (s *Store) Before(ctx context.Context, r LogRange, after model.LogPoint, h backuprules.Hole) (LogRange, error) {
+	part := r
+	part.Mark = model.LogPoint{}
+	err := s.walk(ctx, r, after.Index+1, many, func(g Segment) bool {
+		if g.Last.Index < h.First && g.Last.Revision != 0 {
+			part.Mark = g.Last
+		}
+		return g.Last.Index < h.First
+	})
+	return part, err
 }
 
 // holes is like Holes, but only the usable segments count.

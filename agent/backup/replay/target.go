@@ -46,11 +46,6 @@ func Spans(ctx context.Context, store *backup.Store, cluster model.ClusterID) ([
 	return spansFrom(ctx, store, cluster, store.OldestBase)
 }
 
-// Promised is like [Spans], but each span begins with a snapshot that has no flaw.
-func Promised(ctx context.Context, store *backup.Store, cluster model.ClusterID) ([]Span, error) {
-	return spansFrom(ctx, store, cluster, store.OldestWholeBase)
-}
-
 func spansFrom(ctx context.Context, store *backup.Store, cluster model.ClusterID, base func(context.Context, backup.LogRange) (backup.Snapshot, error)) (spans []Span, err error) {
 	ids := []model.ClusterID{cluster}
 	if cluster == 0 {

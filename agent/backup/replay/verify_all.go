@@ -51,22 +51,6 @@ func (p Replayer) VerifyNames(ctx context.Context, cluster model.ClusterID) (ran
 	return ranges, errors.Join(faults...)
 }
 
-// HolesOf returns an [Unread] with the missing segments within spans, or nil.
-func HolesOf(ctx context.Context, store *backup.Store, spans []Span) error {
-	var unread Unread
-	for _, s := range spans {
-		holes, err := store.Holes(ctx, s.log, s.base.Point())
-		if err != nil {
-			return err
-		}
-		for _, h := range holes {
-			unread = append(unread, Gap{Cluster: s.Cluster, From: h.Before, To: h.After,
-				Why: fmt.Sprintf("no segment has the entries %d to %d, so no moment from there to the next snapshot can be restored", h.First, h.Last)})
-		}
-	}
-	return unread.Err()
-}
-
 // maxFaults limits the output for a store that has lost many files.
 const maxFaults = 10
 

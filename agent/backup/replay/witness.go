@@ -118,7 +118,7 @@ func (w Witness) Unrestorable(ctx context.Context, store *backup.Store, cluster 
 	if err != nil || base.Name != "" {
 		return err
 	}
-	spans, err := Promised(ctx, store, cluster)
+	spans, _, err := Promised(ctx, store, cluster)
 	if err != nil {
 		return err
 	}

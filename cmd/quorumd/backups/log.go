@@ -146,11 +146,11 @@ func SayLaterLog(ctx context.Context, a *cli.App, s backup.Snapshot) {
 
 // listSpans prints the parts of the log that can be restored.
 func listSpans(ctx context.Context, u *cli.UI, store *backup.Store, cluster model.ClusterID, format string) error {
-	spans, err := replay.Promised(ctx, store, cluster)
+	spans, missing, err := replay.Promised(ctx, store, cluster)
 	if err != nil {
 		return err
 	}
-	holes := replay.HolesOf(ctx, store, spans)
+	holes := missing.Err()
 	if format == "json" {
 		return cmp.Or(u.JSON(append([]replay.Span{}, spans...)), holes)
 	}
@@ -164,11 +164,14 @@ func listSpans(ctx context.Context, u *cli.UI, store *backup.Store, cluster mode
 // saySpans adds the parts of the log to the table of snapshots. It uses standard error, because scripts
 // read that table.
 func saySpans(ctx context.Context, u *cli.UI, store *backup.Store, cluster model.ClusterID) {
-	spans, err := replay.Promised(ctx, store, cluster)
+	spans, missing, err := replay.Promised(ctx, store, cluster)
 	if err != nil {
 		u.Say("warning: cannot read the stored log: %s", cli.Clean(err.Error()))
 	}
 	for _, s := range spans {
 		u.Say("The log of cluster %s can restore %s.", s.Cluster, s)
+	}
+	if len(missing) > 0 {
+		u.Say("The store lacks parts of the log. To see them, run: quorumd backup list --log")
 	}
 }
