@@ -31,6 +31,10 @@ func (s UnitState) Skipped() bool { return s.Stopped() && s.JobID == 0 && s.Resu
 // command.
 func (s UnitState) SetupFailed() bool { return s.Skipped() && s.ConditionStatus >= firstSetupStatus }
 
+// Refused reports whether the command of ExecCondition=, such as quorumd guard, has forbidden the last start.
+// It is false after a reload, which deletes the exit status.
+func (s UnitState) Refused() bool { return s.Skipped() && s.ConditionStatus > 0 && !s.SetupFailed() }
+
 // Cause describes why the unit's last run has ended. It contains nothing that the process wrote.
 func (s UnitState) Cause() string {
 	status := s.ExecMainStatus
@@ -44,6 +48,8 @@ func (s UnitState) Cause() string {
 		return "result " + s.Result
 	}
 	switch {
+	case s.Refused():
+		return "the guard refuses its start"
 	case status == statusNoUser || status == statusNoGroup:
 		return lacksUser
 	case status == 0 && s.Result != "success": // a command other than ExecStart= has failed

@@ -75,6 +75,36 @@ func TestFallbackLastsForOneStart(t *testing.T) {
 	fails()
 }
 
+// TestRefusedChangeFallsBack has a setting that the guard refuses, so that etcd itself never fails.
+func TestRefusedChangeFallsBack(t *testing.T) {
+	h := newUnitHost(t, fakesystemd.Unit{ExecStart: []string{"/bin/sleep", "1000"},
+		Settings: "[Service]\nExecCondition=/bin/sh -c '! printenv ETCD_QUOTA_BACKEND_BYTES'\n"})
+	h.Version = fixedVersion("3.6.16")
+	h.start()
+	c := h.watch()
+	c.starts.Served = c.starts.Running // as if it had served
+	h.restartAgent("quota: 3GiB")
+	var unit model.Unit
+	for range 3 {
+		before := h.UnitState(h.Config.Unit).InvocationID
+		err := h.Start(t.Context(), model.StartEtcd{})
+		if err == nil {
+			h.await(func(s units.UnitState) bool { return s.Skipped() && s.InvocationID != before })
+			unit, err = h.State(t.Context())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !unit.Failing() || !strings.Contains(unit.Failure, "guard") {
+		t.Fatalf("got %+v, want a unit that fails because of the guard", unit)
+	}
+	if err := c.FallBack(t.Context(), model.FallBack{Cause: unit.Failure}); err != nil {
+		t.Fatal(err)
+	}
+	h.await(units.UnitState.Running)
+}
+
 // TestUnknownStartHasFallback upgrades the agent next to an etcd whose files were written again after its start.
 func TestUnknownStartHasFallback(t *testing.T) {
 	const quota = "ETCD_QUOTA_BACKEND_BYTES"

@@ -82,7 +82,7 @@ func (c *Changes) FallBack(ctx context.Context, how model.FallBack) error {
 	switch {
 	case err != nil:
 		return err
-	case !how.Hangs && !state.Failed():
+	case !how.Hangs && !state.Failed() && !state.Skipped():
 		return errors.New("systemd has started etcd again")
 	case c.starts.Served == nil:
 		return errors.New("no earlier start is known")

@@ -37,8 +37,7 @@ func isOlder(version model.Version, than *record.Launch) bool {
 // InstallNewer is the step after an error of [CheckVersion].
 const InstallNewer = "install that version again, for example with the newest install.sh"
 
-// CheckedUnit is a unit that falls back at once if its etcd is too old. The guard refuses that etcd, so it never
-// has the failures that lead to other fallbacks.
+// CheckedUnit is a unit that falls back at once if its etcd is too old. Other fallbacks wait for several failed starts.
 type CheckedUnit struct {
 	*etcdunit.Unit
 	Changes *Changes

@@ -37,11 +37,11 @@ func (f *unitFailures) observe(s units.UnitState, now time.Time) string {
 	if now.Sub(f.at) > failuresExpire {
 		f.count = 0
 	}
-	if s.Failed() || s.SetupFailed() {
+	if s.Failed() || s.SetupFailed() || s.Refused() {
 		switch {
 		case s.SetupFailed():
 			f.count = failuresInARow // systemd makes no further attempt
-		case !f.seen: // quorumd doctor has no earlier observations
+		case !f.seen && s.Failed(): // quorumd doctor has no earlier observations
 			f.count = s.NRestarts + 1
 		case s.InvocationID != f.run:
 			f.count++

@@ -19,8 +19,8 @@ func TestUnitFailures(t *testing.T) {
 		return units.UnitState{ActiveState: "activating", SubState: "auto-restart", Result: "exit-code", ExecMainStatus: 125, InvocationID: run, NRestarts: restarts}
 	}
 	starts, active := units.UnitState{ActiveState: "activating", SubState: "start"}, units.UnitState{ActiveState: "active", SubState: "running"}
-	skipped := func(status int) units.UnitState {
-		return units.UnitState{ActiveState: "inactive", SubState: "dead", Result: "exec-condition", ConditionStatus: status}
+	skipped := func(run string, status int) units.UnitState {
+		return units.UnitState{ActiveState: "inactive", SubState: "dead", Result: "exec-condition", ConditionStatus: status, InvocationID: run, NRestarts: 7}
 	}
 	for _, tt := range []struct {
 		name   string
@@ -32,8 +32,9 @@ func TestUnitFailures(t *testing.T) {
 		{"etcd fails when it is ready", []units.UnitState{active, failed("a", 0), active, failed("b", 1), active, failed("c", 2)}, ".....X"},
 		{"failures of long ago", []units.UnitState{active, failed("a", 7)}, ".."},
 		{"a single examination", []units.UnitState{failed("a", 7)}, "X"},
-		{"the guard refuses", []units.UnitState{skipped(1), skipped(1), skipped(1)}, "..."},
-		{"the user is missing", []units.UnitState{starts, skipped(217)}, ".X"},
+		{"the guard refuses once", []units.UnitState{skipped("a", 1), skipped("a", 1), skipped("a", 1)}, "..."},
+		{"the guard refuses each start", []units.UnitState{skipped("a", 1), skipped("b", 1), skipped("c", 1), active}, "..X."},
+		{"the user is missing", []units.UnitState{starts, skipped("a", 217)}, ".X"},
 	} {
 		var f unitFailures
 		got, now := "", time.Now()

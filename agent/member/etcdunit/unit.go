@@ -127,6 +127,9 @@ func (u *Unit) unitState(s units.UnitState, err error) model.Unit {
 	}
 	state := model.Unit{Load: s.LoadState, Active: s.ActiveState, Sub: s.SubState, MainPID: s.MainPID, Job: s.JobID != 0,
 		Failure: u.failures.observe(s, time.Now()), Crashes: u.crashes.observe(s, time.Now()), NewBoot: u.crashes.newBoot}
+	if state.Failure != "" && s.Refused() { // systemd reports no failure, but such a change needs its fallback, too
+		state.Active = units.ActiveStateFailed
+	}
 	state.LacksUser = state.Failure != "" && s.LacksUser()
 	state.NewConfig = state.Failure != "" && u.HasNewConfig != nil && u.HasNewConfig()
 	return state

@@ -2,6 +2,8 @@ package service
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -44,8 +46,9 @@ Exit codes:
 	cmd.Flags().StringVar(&stateDir, "state-dir", defaults.StateDir, "the agent's state_dir")
 	cmd.Flags().StringVar(&dataDir, "data-dir", defaults.Etcd.DataDir, "etcd's data directory, if the agent has not saved its path")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		// Ignore the configuration file, because an error in it must not prevent etcd from starting.
-		cfg, _, err := config.Parse("environment", nil, a.Environ)
+		// Ignore the configuration file and the other variables, because an error there must not prevent etcd from starting.
+		aboutMachine := slices.DeleteFunc(slices.Clone(a.Environ), func(v string) bool { return !strings.HasPrefix(v, "QUORUMD_SYSTEMD_") })
+		cfg, _, err := config.Parse("environment", nil, aboutMachine)
 		if err != nil {
 			return err
 		}

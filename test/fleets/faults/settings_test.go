@@ -3,13 +3,13 @@
 package faults
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 	"github.com/quorumd/quorumd/units"
 )
@@ -81,21 +81,27 @@ func unusualDataDir(h *processhosts.Host) string { return filepath.Join(h.Dir, "
 func unusualWALDir(h *processhosts.Host) string  { return filepath.Join(h.Dir, "log of etcd") }
 
 // forgottenForce sets force-new-cluster in the etcd unit of one member, and kills this etcd. With
-// this setting, a new etcd process would form a separate cluster of one member. So quorumd must
-// prevent the restart until an operator has deleted the setting.
+// this setting, a new etcd process would form a separate cluster of one member. So the guard must
+// refuse each such start, and the agent must start etcd as it has last served.
 func forgottenForce(w *world) error {
 	ids, _ := w.followers()
 	m := w.Host(ids[0]).Machine()
 	forced := units.DropIn{Unit: processhosts.EtcdUnit, Name: "99-force.conf", Content: []byte("[Service]\nEnvironment=ETCD_FORCE_NEW_CLUSTER=true\n")}
 	_, err := m.Dirs().WriteDropIn(forced)
+	killed := m.UnitState(processhosts.EtcdUnit).MainPID
 	must(errors.Join(err, m.Reload(), w.KillEtcd(ids[0])))
-	stopped := func() error {
-		if s := m.UnitState(processhosts.EtcdUnit); s.Running() {
+	var variables []byte
+	must(w.await("a new etcd", func() (err error) {
+		s := m.UnitState(processhosts.EtcdUnit)
+		if s.ActiveState != units.ActiveStateActive || s.MainPID == killed {
 			return fmt.Errorf("etcd is %s", s.ActiveState)
 		}
-		return nil
+		variables, err = os.ReadFile(fmt.Sprintf("/proc/%d/environ", s.MainPID))
+		return err
+	}))
+	if !bytes.Contains(variables, []byte("ETCD_NAME=")) || bytes.Contains(variables, []byte("ETCD_FORCE_NEW_CLUSTER")) {
+		return fmt.Errorf("etcd runs with the variables %q", variables)
 	}
-	must(errors.Join(w.await("etcd to stop", stopped), fleetcheck.StaysTrue(w.ctx, 15*time.Second, stopped)))
 	_, err = m.Dirs().RemoveDropIn(forced)
 	return errors.Join(err, m.Reload())
 }

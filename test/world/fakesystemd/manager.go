@@ -361,6 +361,7 @@ func unitProperties(spec Unit, set settings, st units.UnitState) map[string]map[
 			"ExecMainStatus": v(int32(st.ExecMainStatus)),
 			"Environment":    v(append([]string{}, set.env...)),
 			"ExecStart":      v(execStart(spec)),
+			"ExecCondition":  v([]execCommand{{Status: int32(st.ConditionStatus)}}),
 			// The list is empty, because the emulator does not support EnvironmentFile=.
 			"EnvironmentFiles": v([]environmentFile{}),
 		},

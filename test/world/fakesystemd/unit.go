@@ -228,6 +228,7 @@ func (u *unit) checkCondition(set settings) bool {
 	cmd.Stdout, cmd.Stderr = u.spec.Stdout, u.spec.Stdout
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	err := cmd.Run()
+	u.update(func(s *units.UnitState) { s.ConditionStatus = max(0, cmd.ProcessState.ExitCode()) })
 	if err == nil {
 		return true
 	}
@@ -237,7 +238,7 @@ func (u *unit) checkCondition(set settings) bool {
 		return false
 	}
 	u.finishJob("done", func(s *units.UnitState) {
-		s.ConditionResult, s.Result = true, "exec-condition"
+		s.ConditionResult, s.Result, s.InvocationID = true, "exec-condition", randomHex()
 		setInactive(s)
 	})
 	return false
