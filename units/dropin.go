@@ -133,13 +133,18 @@ func RenderStart(commands []launch.Command, vars []EnvVar) ([]byte, error) {
 }
 
 // RenderCarried returns the content of a drop-in that starts a program without arguments, and with only these variables.
+// Without a program, the unit keeps its command.
 func RenderCarried(program string, vars []EnvVar) ([]byte, error) {
 	if err := validEnvValue(program); err != nil {
 		return nil, fmt.Errorf("render command: %w", err)
 	}
 	b := bytes.NewBufferString("# Written once by quorumd hand-over, with the settings that the member had. quorumd.yaml overrides them.\n" +
 		"# You can edit the values, and delete the lines that have one. Then run systemctl daemon-reload.\n" +
-		"[Service]\nExecStart=\nExecStart=\"" + quoteEnv.Replace(program) + "\"\nEnvironmentFile=\nUnsetEnvironment=\nEnvironment=\n")
+		"[Service]\n")
+	if program != "" {
+		b.WriteString("ExecStart=\nExecStart=\"" + quoteEnv.Replace(program) + "\"\n")
+	}
+	b.WriteString("EnvironmentFile=\nUnsetEnvironment=\nEnvironment=\n")
 	return appendEnvironment(b, vars)
 }
 

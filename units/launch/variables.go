@@ -12,18 +12,22 @@ import (
 
 var flagName = regexp.MustCompile(`^--?([a-z][a-z0-9-]*)$`)
 
-// AsVariables returns the variables with which etcd's program, without any flag, starts as it does now. It
-// fails unless all of them are certain.
+// AsVariables returns the variables with which the unit, without any flag for etcd, starts it as it does now. It
+// fails unless all of them are certain. A container has no flags to remove, so its command can stay.
 func (e *Etcd) AsVariables() (map[string]string, error) {
+	isFlatcars := len(e.unit.Start) == 1 && strings.HasSuffix(e.unit.Start[0].Argv[0], "/etcd-wrapper")
 	switch start := e.unit.Start; {
-	case e.InContainer:
-		return nil, errors.New("etcd runs in a container")
-	case e.Wrapped || len(start) != 1 || !strings.HasSuffix(start[0].Argv[0], "/etcd"):
+	case e.InContainer && !e.passesVariables():
+		return nil, errors.New("etcd's container has settings of its own: move its flags and variables to Environment= of the unit, " +
+			"pass them with podman run --env='ETCD_*', and restart etcd; or leave the member adopted (docs/take-over.md, Keep the settings in your unit)")
+	case !e.InContainer && !isFlatcars && (e.Wrapped || len(start) != 1 || !strings.HasSuffix(start[0].Argv[0], "/etcd")):
 		return nil, errors.New("a script or another program starts etcd: let ExecStart= run etcd itself")
 	case e.Fault != nil || e.Unseen != nil:
 		return nil, cmp.Or(e.Fault, e.Unseen)
 	case e.Option("config-file").IsSet():
 		return nil, fmt.Errorf("etcd reads a configuration file (%s): move its settings to variables", e.Option("config-file").Origin)
+	case isFlatcars && e.Option("data-dir").Text != e.Variable("ETCD_DATA_DIR").Text: // the wrapper mounts the variable's directory
+		return nil, errors.New("the flag --data-dir differs from ETCD_DATA_DIR: remove the flag, and restart etcd")
 	}
 	s, all := e.starts[0], map[string]Setting{}
 	for name := range s.env {
@@ -53,5 +57,27 @@ func (e *Etcd) AsVariables() (map[string]string, error) {
 		}
 		values[name] = all[name].Text
 	}
+	if e.InContainer { // the engine's own variables must stay, too
+		values, _ = e.unit.Variables() // e.Fault has the error
+		delete(values, "STATE_DIRECTORY")
+	}
 	return values, nil
+}
+
+// passesVariables reports whether a container gets each variable of its unit that is meant for etcd, and no other setting.
+func (e *Etcd) passesVariables() bool {
+	const probe = "ETCD_ANY_OPTION"
+	bare := e.unit
+	bare.Environment, bare.EnvironmentFiles = []string{probe + "=1"}, nil
+	got := Read(bare)
+	if e.Wrapped || len(e.Args) > 0 || len(bare.Start) != 1 || len(got.starts) != 1 || got.Unseen != nil || got.Regenerated ||
+		strings.Contains(strings.Join(bare.Start[0].Argv, " "), "$") {
+		return false
+	}
+	for name := range got.starts[0].env {
+		if strings.HasPrefix(name, "ETCD_") && name != probe {
+			return false
+		}
+	}
+	return got.Variable(probe).IsSet()
 }

@@ -31,7 +31,10 @@ func (c *Changes) PlanHandOver(ctx context.Context) (h HandOver, err error) {
 	next := c.readNext(ctx, service)
 	c.noteRun(state, next, false)
 	same := next.Launch
-	same.Commands, same.Files, same.Variables = []record.Command{{Argv: []string{h.Program}}}, nil, map[string]string{}
+	same.Files, same.Variables = nil, map[string]string{}
+	if h.Program != "" {
+		same.Commands = []record.Command{{Argv: []string{h.Program}}}
+	}
 	for _, assignment := range service.Inherited {
 		name, value, _ := strings.Cut(assignment, "=")
 		same.Variables[name] = value

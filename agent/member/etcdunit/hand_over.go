@@ -2,7 +2,6 @@ package etcdunit
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +22,7 @@ import (
 // HandOver moves the settings of an adopted member from its unit to the agent's drop-ins.
 type HandOver struct {
 	// Program and Today, the variables without those of the first start, equal the unit's present start.
+	// Program is empty if the unit keeps its command, because that names the image of a container.
 	Program string
 	Today   map[string]string
 	// Lines describe each effect, for an operator.
@@ -30,14 +30,14 @@ type HandOver struct {
 
 	carried, rest map[string]string // rest lacks what member makes needless
 	member        []units.EnvVar
-	guard         []byte // nil if the unit has it
+	guard, stop   []byte // nil if the unit has that drop-in, or does not need it
 }
 
-const guardDropIn = "10-quorumd-guard.conf"
+const guardDropIn, stopDropIn = "10-quorumd-guard.conf", "20-quorumd-stop.conf"
 
 var (
 	// needless matches the variables of the first start, and those of etcdctl, which can have a password.
-	needless = regexp.MustCompile(`^(ETCD_INITIAL_CLUSTER|ETCD_DISCOVERY|ETCDCTL_|DAEMON_ARGS$)`)
+	needless = regexp.MustCompile(`^(ETCD_INITIAL_CLUSTER|ETCD_DISCOVERY|ETCDCTL_)`)
 	secret   = regexp.MustCompile(`(?i)^\w*(PASSWORD|PASSWD|SECRET)\w*=.|://[^/,]*:[^/,]*@`)
 	// setsStart matches the lines of a drop-in that would override the agent.
 	setsStart  = regexp.MustCompile(`(?m)^\s*(ExecStart|EnvironmentFile|UnsetEnvironment)\s*=|^\s*Environment\s*=(\s*$|.*ETCD_)`)
@@ -72,20 +72,29 @@ func (u *Unit) PlanHandOver(ctx context.Context) (h HandOver, err error) {
 		return h, err
 	}
 	u.describe(ctx, &h)
-	if slices.ContainsFunc(s.Sources, func(path string) bool { return filepath.Base(path) == guardDropIn }) {
-		return h, nil
+	lacks := func(name string) bool {
+		return !slices.ContainsFunc(s.Sources, func(path string) bool { return filepath.Base(path) == name })
 	}
-	h.Lines = append(h.Lines, "installs the guard, which keeps etcd from starting with wrong data")
-	h.guard, err = u.guard(ctx)
+	if filepath.Base(h.Program) == "etcd-wrapper" && lacks(stopDropIn) {
+		h.Lines = append(h.Lines, "installs "+stopDropIn+", which ends etcd's container together with its unit")
+		h.stop, err = units.File(stopDropIn)
+	}
+	if err == nil && lacks(guardDropIn) {
+		h.Lines = append(h.Lines, "installs the guard, which keeps etcd from starting with wrong data")
+		h.guard, err = u.guard(ctx)
+	}
 	return h, err
 }
 
 // read fills in Program and Today.
 func (h *HandOver) read(s units.Service) (err error) {
-	if h.Today, err = launch.Read(s.Unit).AsVariables(); err != nil {
+	etcd := launch.Read(s.Unit)
+	if h.Today, err = etcd.AsVariables(); err != nil {
 		return err
 	}
-	h.Program = s.Start[0].Argv[0]
+	if !etcd.InContainer {
+		h.Program = s.Start[0].Argv[0]
+	}
 	if err := checkSources(s.Sources); err != nil {
 		return err
 	}
@@ -93,11 +102,11 @@ func (h *HandOver) read(s units.Service) (err error) {
 		switch {
 		case slices.Contains(s.Inherited, v.Name+"="+v.Value) && !strings.HasPrefix(v.Name, "ETCD_"):
 			delete(h.Today, v.Name)
+		case v.Name == "DAEMON_ARGS", v.Name == "ETCD_OPTS": // their flags have become variables
+			delete(h.Today, v.Name)
 		case needless.MatchString(v.Name):
 			delete(h.Today, v.Name)
-			if v.Name != "DAEMON_ARGS" { // its flags have become variables
-				h.Lines = append(h.Lines, "drops "+v.Name+", which etcd does not need")
-			}
+			h.Lines = append(h.Lines, "drops "+v.Name+", which etcd does not need")
 		case v.Name == "ETCD_FORCE_NEW_CLUSTER" && v.Value != "" && !slices.Contains(falseValues, v.Value):
 			return errors.New("the unit sets force-new-cluster: remove it")
 		case v.Name == "ETCD_LISTEN_CLIENT_HTTP_URLS" && strings.Contains(v.Value, "http://"):
@@ -116,7 +125,8 @@ func (h *HandOver) read(s units.Service) (err error) {
 func checkSources(paths []string) error {
 	for _, path := range paths {
 		text, err := smallfile.ReadForeign(path)
-		name, lines := filepath.Base(path), strings.ReplaceAll(string(text), "\\\n", " ")
+		// A drop-in can still choose the image of Flatcar's unit, because the agent does not.
+		name, lines := filepath.Base(path), strings.NewReplacer("\\\n", " ", "ETCD_IMAGE", "IMAGE").Replace(string(text))
 		isAgents := slices.Contains([]string{settingsDropIn, permanentDropIn}, name)
 		switch {
 		case err != nil:
@@ -130,13 +140,10 @@ func checkSources(paths []string) error {
 	return nil
 }
 
-// planMemberOf adds the content of permanentDropIn, at the stage that the member has.
+// planMemberOf adds the content of permanentDropIn, at the stage that the member has. The member gets the node's
+// name, like each one that the agent starts. Its data identifies it, so etcd only publishes the new name.
 func (u *Unit) planMemberOf(h *HandOver, own *launch.Etcd) error {
-	name := cmp.Or(h.Today["ETCD_NAME"], "default")
-	if name != string(u.Self.Instance) {
-		return fmt.Errorf("the member's name is %s, but the agent would name it %s: give the node that name in platform.nodes, or replace the node", name, u.Self.Instance)
-	}
-	how := model.StartEtcd{Initial: []model.InitialMember{{Name: name, PeerURL: h.Today[advertisePeers]}}}
+	how := model.StartEtcd{Initial: []model.InitialMember{{Name: string(u.Self.Instance), PeerURL: h.Today[advertisePeers]}}}
 	switch stage := StageOfUnit(own); {
 	case stage == 0:
 		return errors.New("only one of etcd's ports has TLS, or its unit does not say where it listens")
@@ -148,8 +155,8 @@ func (u *Unit) planMemberOf(h *HandOver, own *launch.Etcd) error {
 	if !slices.ContainsFunc(urlsOf(own, "advertise-client-urls", ""), func(url string) bool { return strings.HasSuffix(url, fmt.Sprint(":", u.Config.ClientPort)) }) || u.Self.ClientURL != added.Self.ClientURL {
 		return fmt.Errorf("etcd serves clients at %s, but quorumd.yaml leads to %s: correct etcd.client_port, or the node's entry", h.Today[advertiseClients], added.Self.ClientURL)
 	}
-	h.carried["ETCD_NAME"] = name
 	h.rest = maps.Clone(h.carried)
+	delete(h.rest, "ETCD_NAME")
 	for _, v := range added.environmentWith(how, nil) {
 		if h.rest[v.Name] == v.Value {
 			delete(h.rest, v.Name)
@@ -240,7 +247,7 @@ func (u *Unit) HandOver(h HandOver) error {
 		content, err := units.RenderCarried(h.Program, SortedVariables(values))
 		return write(carriedDropIn, content, err)
 	}
-	if err := write(guardDropIn, h.guard, nil); err != nil {
+	if err := errors.Join(write(guardDropIn, h.guard, nil), write(stopDropIn, h.stop, nil)); err != nil {
 		return err
 	}
 	if err := carry(h.carried); err != nil {

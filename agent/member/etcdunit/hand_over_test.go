@@ -30,6 +30,24 @@ func TestHandOverCarriesFlagsAndVariables(t *testing.T) {
 	}
 }
 
+func TestHandOverCarriesContainers(t *testing.T) {
+	image := filepath.Join(t.TempDir(), "20-image.conf")
+	if err := os.WriteFile(image, []byte("[Service]\nEnvironment=ETCD_IMAGE_TAG=v3.6.16\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for program, s := range map[string]units.Service{
+		"/usr/lib/flatcar/etcd-wrapper": serviceOf("/usr/lib/flatcar/etcd-wrapper $ETCD_OPTS", "ETCD_NAME=machine", "ETCD_OPTS=--name a", "TMPDIR=/srv"),
+		"":                              serviceOf("/usr/bin/podman run --env=ETCD_* etcd:v3.6.16 /usr/local/bin/etcd", "ETCD_NAME=a", "TMPDIR=/srv"),
+	} {
+		var h HandOver
+		s.Sources = []string{image}
+		want := map[string]string{"ETCD_NAME": "a", "TMPDIR": "/srv"}
+		if err := h.read(s); err != nil || h.Program != program || !maps.Equal(h.Today, want) {
+			t.Errorf("got %q, %v, %v; want %q, %v", h.Program, h.Today, err, program, want)
+		}
+	}
+}
+
 func TestHandOverRefusesWhatItCannotCarry(t *testing.T) {
 	overridden := serviceOf("/usr/bin/etcd")
 	overridden.Sources = []string{filepath.Join(t.TempDir(), "override.conf")}
@@ -37,7 +55,11 @@ func TestHandOverRefusesWhatItCannotCarry(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, s := range map[string]units.Service{
-		"container":               serviceOf("/usr/bin/docker run etcd"),
+		"container has settings":  serviceOf("/usr/bin/docker run --env ETCD_NAME etcd", "ETCD_NAME=a"),
+		"move its flags":          serviceOf("/usr/bin/podman run --env=ETCD_* etcd --name a"),
+		"and variables":           serviceOf("/usr/bin/podman run --env=ETCD_* --env=ETCD_NAME=a etcd"),
+		"leave the member":        serviceOf("/usr/bin/podman run --env=ETCD_* etcd $ETCD_OPTS"),
+		"--data-dir differs":      serviceOf("/usr/lib/flatcar/etcd-wrapper --data-dir /var/lib/etcd", "ETCD_DATA_DIR=/srv/etcd"),
 		"script":                  serviceOf("/opt/start-etcd"),
 		"configuration file":      serviceOf("/usr/bin/etcd --config-file /etc/etcd.yaml"),
 		"is no flag":              serviceOf("/usr/bin/etcd --quota-backend-bytes -1"),

@@ -26,10 +26,11 @@ func HandOverCommand(a *cli.App) *cobra.Command {
 		Long: `Let the agent own the settings of this node's adopted member. quorumd.yaml then applies to
 it, the agents can turn on TLS, and a change has a fallback. Run the command on each node.
 
-The member keeps its name, URLs, directories, certificates, flags and variables. They move to
-the agent's drop-ins, so the unit's old command line and environment files have no effect any
-more. The command also installs the guard. It lists each setting, and asks for a confirmation.
-It refuses if it cannot carry a setting over, as with a container or a script.
+The member keeps its URLs, directories, certificates, flags and variables. They move to the
+agent's drop-ins, so the unit's old flags and environment files have no effect any more. At its
+next start, the member gets the node's name. The command also installs the guard. It lists each
+setting, and asks for a confirmation. It refuses if it cannot carry a setting over, as with a
+script, or with a container that has settings of its own.
 
 The command restarts the agent, but not etcd. If it is interrupted, run it again.`,
 		Example: `  quorumd hand-over

@@ -127,6 +127,8 @@
 //	               a registry that fails while a node joins, and for the first node
 //	TestSystemsFrozen
 //	               a paused container of Docker
+//	TestSystemsHandOver
+//	               an adopted member in Flatcar's unit, and in the quadlet: its fallback, and TLS
 //	TestSystemsDrill
 //	               the drill of docs/production.md
 //	TestSystemsVolumes

@@ -42,10 +42,10 @@ func startOwnersCluster(t *testing.T, size byte) closedLab {
 	return l
 }
 
-func (m *plainMachine) mustHaveOwnersSettings() {
+func (m *plainMachine) mustHaveOwnersSettings(name string) {
 	m.t.Helper()
 	got := m.run(etcdVariables) + "\n"
-	for _, want := range []string{"NAME=" + m.Name(), "QUOTA_BACKEND_BYTES=3000000000", "WAL_DIR=/srv/etcd/wal", "SNAPSHOT_COUNT=4711"} {
+	for _, want := range []string{"NAME=" + name, "QUOTA_BACKEND_BYTES=3000000000", "WAL_DIR=/srv/etcd/wal", "SNAPSHOT_COUNT=4711"} {
 		if !strings.Contains(got, "ETCD_"+want+"\n") {
 			m.t.Errorf("etcd on %s lacks %s:\n%s", m.Name(), want, got)
 		}
@@ -94,9 +94,9 @@ func (r *pageReader) copies(from *plainMachine) {
 	}
 }
 
-// TestTakeOverWithTLS follows docs/take-over.md and docs/turn-on-tls.md, while a client writes.
+// TestTakeOverWithTLS follows docs/take-over.md, while a client writes.
 func TestTakeOverWithTLS(t *testing.T) {
-	const takeOver, turnOn, limit = "take-over.md", "turn-on-tls.md", 25
+	const takeOver, limit = "take-over.md", 25
 	r := &pageReader{closedLab: startOwnersCluster(t, 3)}
 	a, b := r.all[0], r.all[1]
 	r.lab = a.Lab()
@@ -114,12 +114,12 @@ func TestTakeOverWithTLS(t *testing.T) {
 	}
 	r.types(takeOver, "restart --all", a)
 
-	r.types(turnOn, "quorumd certificate", a)
+	r.types(takeOver, "quorumd certificate", a)
 	plain.Stop()
 	r.usePair(a.run("cat /root/app.pem"), a.run("cat /root/app-ca.pem"))
 	writers := []*fleetcheck.Writer{plain, r.startWriter("tls/")}
-	r.types(turnOn, "tls: required", r.all...)
-	if out := r.types(turnOn, "quorumd restart --all", a); !strings.Contains(out, "All members refuse plain text") {
+	r.types(takeOver, "tls: required", r.all...)
+	if out := r.types(takeOver, "quorumd restart --all", a); !strings.Contains(out, "All members refuse plain text") {
 		t.Errorf("the last command has not closed the cluster:\n%s", out)
 	}
 	if t.Logf("the take-over has taken %d commands", r.count); r.count > limit {
@@ -132,7 +132,7 @@ func TestTakeOverWithTLS(t *testing.T) {
 	b.run("echo ETCD_QUOTA_BACKEND_BYTES=1 >>/etc/default/etcd; systemctl daemon-reload; systemctl restart etcd")
 	r.awaitClosed()
 	for _, m := range r.all {
-		m.mustHaveOwnersSettings()
+		m.mustHaveOwnersSettings(m.Name())
 	}
 	writers[1].Stop()
 	r.check(writers...)
@@ -143,12 +143,14 @@ func TestHandOver(t *testing.T) {
 	l := startOwnersCluster(t, 1)
 	m := l.all[0]
 	const handOver = "quorumd hand-over --yes"
-	config := func(more string) string { return "reboot: {allow_small_clusters: true}\n" + l.config(more) }
+	config := func(more string) string { // the node's name differs from the member's
+		return "reboot: {allow_small_clusters: true}\n" + strings.Replace(l.config(more), "etcd0=", "node0=", 1)
+	}
 	write := func(text string) { l.must(m.WriteFile("/etc/quorumd/quorumd.yaml", []byte(text), 0o644)) }
 	startAgent(m, config(""))
 	m.await("quorumd status --verbose | grep 'member .* adopted'")
 
-	m.refuses("echo no | quorumd hand-over", "keeps ETCD_SNAPSHOT_COUNT=4711")
+	m.refuses("echo no | quorumd hand-over", "changes ETCD_NAME from etcd0 to node0")
 	m.run("cp /etc/default/etcd /root; echo ETCD_LOG_LEVEL=warn >>/etc/default/etcd")
 	m.refuses(handOver, "have changed since etcd has started")
 	m.run("cp /root/etcd /etc/default")
@@ -171,16 +173,17 @@ func TestHandOver(t *testing.T) {
 	m.run(handOver + " | grep 'The agent owns'; " + handOver + " | grep 'already owns'; ! quorumd status --verbose | grep 'member .* adopted'")
 
 	t.Log("the first restart falls back to the old settings")
-	if out, err := (caLab{l.staticCluster, m}).long(m, "quorumd restart"); err == nil {
-		t.Fatalf("etcd has started with an invalid setting:\n%s", out)
+	if out, err := (caLab{l.staticCluster, m}).long(m, "quorumd restart"); err == nil || !strings.Contains(out, "(exit status 1), and was started as before") {
+		t.Fatalf("want a fallback from the invalid setting, got %v", err)
 	}
 	m.await("etcdctl put key value")
-	m.mustHaveOwnersSettings()
+	m.mustHaveOwnersSettings("node0")
 
 	t.Log("quorumd.yaml overrides a carried setting")
 	write(config("  quota: 4GiB\n"))
 	m.run("systemctl restart quorumd")
 	m.await(fmt.Sprintf("%s | grep -x ETCD_QUOTA_BACKEND_BYTES=%d || { quorumd restart; false; }", etcdVariables, 4<<30))
+	m.await("etcdctl member list | grep -w node0 && quorumd status | grep '1 of 1'")
 }
 
 // TestHandOverClosed hands over a member with its own certificates, and then puts its file without TLS back.
