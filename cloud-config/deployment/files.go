@@ -158,6 +158,10 @@ func readDirectory(dir string) (cloudconfig.Deployment, []byte, error) {
 	case saved.Version != want:
 		return saved.Deployment, nil, fmt.Errorf("%s has version %d, but its content needs version %d: restore the file that init has written", file, saved.Version, want)
 	}
-	configuration, err := config.ReadFile(filepath.Join(dir, cloudconfig.ConfigFile))
+	file = filepath.Join(dir, cloudconfig.ConfigFile)
+	configuration, err := config.ReadFile(file)
+	if err == nil && len(configuration) == 0 {
+		err = fmt.Errorf("%s is empty, so the nodes would lose their settings: restore the file, or write a comment into it", file)
+	}
 	return saved.Deployment, configuration, err
 }

@@ -77,7 +77,7 @@ func (c Command) keepSecretsApart(dir string) error {
 		c.Say("Moved %s to %s, which stays out of Git (docs/git.md).", strings.Join(moved, ", "), inSecrets(dir))
 	}
 	linkSecrets(dir)
-	if file := filepath.Join(dir, ignoreFile); !exists(file) || ignoresAll(file) {
+	if file := filepath.Join(dir, ignoreFile); !exists(file) || needsRules(file) {
 		return durable.WriteFile(file, []byte(settingsForGit), 0o644)
 	}
 	return nil
@@ -92,10 +92,11 @@ func isThere(file string) bool {
 	return !errors.Is(err, fs.ErrNotExist) // the next step reports each other error
 }
 
-// ignoresAll recognizes the file of the earlier releases.
-func ignoresAll(file string) bool {
-	text, _ := smallfile.Read(file, smallfile.MaxText) // an unreadable file stays
-	return strings.Join(strings.Fields(string(smallfile.UTF8(text))), " ") == "# Several files here contain the key of the CA. *"
+// needsRules recognizes the file of the earlier releases, and an empty one, with which Git would get install.sh.
+func needsRules(file string) bool {
+	text, err := smallfile.Read(file, smallfile.MaxText) // an unreadable file stays
+	rules := strings.Join(strings.Fields(string(smallfile.UTF8(text))), " ")
+	return err == nil && rules == "" || rules == "# Several files here contain the key of the CA. *"
 }
 
 // linkSecrets keeps the earlier paths working. It ignores errors, because quorumd reads no link, and some file systems have none.

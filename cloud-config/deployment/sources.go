@@ -44,7 +44,8 @@ func (c Command) openSources(ctx context.Context, dir string) (s machineSources,
 			return s, mistake("read the files for the machines: %w", err)
 		}
 	}
-	for _, f := range s.public {
+	for i, f := range s.public {
+		s.public[i].Content = bytes.ReplaceAll(f.Content, []byte("\r\n"), []byte("\n")) // Git for Windows adds these to a checkout
 		switch file := filepath.Join(dir, publicDir, f.Name); {
 		case f.Name == cloudconfig.EnvironmentFile || config.HasPrivateKey(string(f.Content)) || bytes.Contains(f.Content, []byte("PRIVATE KEY-----")):
 			return s, mistake("%s is secret, but Git gets that directory: move the file below %s", file, inSecrets(dir))
