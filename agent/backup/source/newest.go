@@ -16,6 +16,8 @@ import (
 // OpenChosen is like [OpenMoment], for data that replaces that of a cluster. It finds the cluster unless the moment
 // names one. Without a target, each later write that the store shows counts as unread.
 func OpenChosen(ctx context.Context, cfg config.Config, store *backup.Store, m Moment, o Options, report func(string)) (s *Snapshot, err error) {
+	ctx, end := backup.AsJob(ctx)
+	defer end()
 	if m.Base != "" {
 		m.Cluster = model.StoredSnapshot{Name: m.Base}.Cluster()
 	}
@@ -40,6 +42,8 @@ func OpenChosen(ctx context.Context, cfg config.Config, store *backup.Store, m M
 
 // Try returns how far the agent comes with a backup and the log after it. It keeps no data.
 func Try(ctx context.Context, cfg config.Config, store *backup.Store, b backup.Snapshot, report func(string)) (Replayed, error) {
+	ctx, end := backup.AsJob(ctx)
+	defer end()
 	known := replay.KnownRevision(ctx, store, b.Cluster)
 	guard := reserve.Guard{Data: cfg.Etcd.DataDir, Use: model.EssentialFile} // no etcd runs on this node
 	result, warning, err := replayerIn(store, TempDirs(cfg.Etcd.DataDir), guard, report).Latest(ctx, b)

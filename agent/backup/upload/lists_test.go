@@ -2,12 +2,15 @@ package upload
 
 import (
 	"net/http"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/backup/source"
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/world/s3proc"
 )
@@ -39,6 +42,9 @@ func TestEachJobListsOnce(t *testing.T) {
 	job("an operator's backup", func() { u.snapshot() })
 	job("a new range of the log", func() { u.start().sync().stop() })
 	job("a takeover of the log", func() { u.start().sync().stop() })
+	job("an export", func() {
+		got(source.Export(l.ctx, config.Config{StateDir: t.TempDir()}, u.Store, source.Moment{}, filepath.Join(t.TempDir(), "export.db"), func(string) {}))
+	})
 	job("the deletion", func() { l.ok(u.Prune(l.ctx, l.id)) })
 	job("a review", func() {
 		got(u.Review(l.ctx, model.Evidence{Cluster: l.id, Compared: model.ComparisonReport{Equal: []model.MemberID{1}}}))

@@ -253,6 +253,8 @@ type keySource struct {
 
 // openKeys reads the states that the flags select, and adds them to their job.
 func openKeys(ctx context.Context, a *cli.App, f *undeleteFlags, store *backup.Store, seen witness, running model.ClusterID) (s keySource, err error) {
+	ctx, end := backup.AsJob(ctx)
+	defer end()
 	cfg := a.RunningConfig()
 	log := undelete.Log{Replayer: source.Replayer(cfg, store, a.Step), Cluster: cmp.Or(f.cluster, running), Witness: seen.Witness,
 		Number: f.history, Match: f.job.Patterns, Exclude: f.job.Exclude}
