@@ -61,7 +61,7 @@ func archivedForRestore(ctx context.Context, dirs datadir.Dirs) (none record.Res
 	if !strings.Contains(filepath.Base(archive), "-"+whyRestore) || !hasUnusedData(ctx, dirs) {
 		return none
 	}
-	old, _ := rebuild.Describe(ctx, databaseIn(archive), true)
+	old, _ := rebuild.Describe(ctx, datadir.DatabaseIn(archive), true)
 	data, _ := datadir.Inspect(datadir.Dirs{Data: archive})
 	begun := record.Restore{Phase: record.PhaseReplacing, OldCluster: data.Cluster}
 	for _, m := range append(old.Members, model.Member{ID: data.Member}) {
@@ -82,8 +82,6 @@ func hasUnusedData(ctx context.Context, dirs datadir.Dirs) bool {
 	if runs, _ := datadir.InUse(dirs.Data); runs {
 		return false
 	}
-	c, err := rebuild.Describe(ctx, databaseIn(dirs.Data), true)
+	c, err := rebuild.Describe(ctx, datadir.DatabaseIn(dirs.Data), true)
 	return err == nil && len(c.Members) == 1 && len(c.Members[0].ClientURLs) == 0
 }
-
-func databaseIn(dataDir string) string { return filepath.Join(dataDir, "member", "snap", "db") }

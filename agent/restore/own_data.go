@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"path/filepath"
 	"slices"
 
 	"github.com/quorumd/quorumd/agent/config"
@@ -96,5 +95,5 @@ func (t Target) readOwn(dir string) restorerules.Own {
 }
 
 func peekAt(dir string) (restorerules.Database, error) {
-	return peek.Database(filepath.Join(dir, "member", "snap", "db"))
+	return peek.Database(datadir.DatabaseIn(dir))
 }

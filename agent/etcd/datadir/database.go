@@ -8,10 +8,13 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
+// DatabaseIn returns the path of the database in a data directory.
+func DatabaseIn(dir string) string { return filepath.Join(dir, "member", "snap", "db") }
+
 // Database identifies the file of etcd's database. It returns "" if there is none. The result stays the same
 // over writes and reboots. It includes the file's time of birth, because file systems use a number again.
 func Database(dir string) model.DatabaseID {
-	inode, born, err := linux.Birth(filepath.Join(dir, "member", "snap", "db"))
+	inode, born, err := linux.Birth(DatabaseIn(dir))
 	if err != nil {
 		return ""
 	}

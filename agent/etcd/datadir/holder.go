@@ -3,7 +3,6 @@ package datadir
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -14,7 +13,7 @@ import (
 // open files of a process, the kernel's list of locks needs no permission.
 func Holder(dir string) (pid int) {
 	var db unix.Stat_t
-	if unix.Stat(filepath.Join(dir, "member", "snap", "db"), &db) != nil {
+	if unix.Stat(DatabaseIn(dir), &db) != nil {
 		return 0
 	}
 	locks, _ := os.ReadFile("/proc/locks") // without it, no holder is known

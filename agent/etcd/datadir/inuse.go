@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"syscall"
 )
 
@@ -30,7 +29,7 @@ func InUse(dir string) (bool, error) {
 // file is closed, because etcd locks its database while it runs. If etcd runs already, the error is
 // [ErrInUse].
 func Lock(dir string) (*os.File, error) {
-	f, err := os.Open(filepath.Join(dir, "member", "snap", "db"))
+	f, err := os.Open(DatabaseIn(dir))
 	if err != nil {
 		return nil, fmt.Errorf("check for a running etcd: %w", err)
 	}

@@ -14,7 +14,7 @@ import (
 // recovery, which keeps the old data and writes a copy of the database. It returns "" if there is
 // enough space, no database, or if the free space is unknown.
 func NoRecoverySpace(dir string) string {
-	db, err := os.Stat(filepath.Join(dir, "member", "snap", "db"))
+	db, err := os.Stat(DatabaseIn(dir))
 	if err != nil {
 		return ""
 	}

@@ -35,13 +35,11 @@ type Copy struct {
 	file    *os.File
 }
 
-func databasePath(dataDir string) string { return filepath.Join(dataDir, "member", "snap", "db") }
-
 // Prepare creates an empty copy, with the owner, the mode and the extended attributes of the
 // database. Call it while etcd still runs. After an error, the database cannot be replaced, so there
 // is no reason to stop etcd. The caller must close the copy.
 func Prepare(dataDir string) (*Copy, error) {
-	db, err := os.OpenFile(databasePath(dataDir), os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	db, err := os.OpenFile(datadir.DatabaseIn(dataDir), os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}

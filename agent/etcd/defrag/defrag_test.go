@@ -49,7 +49,7 @@ func get[T any](v T, err error) T {
 func stopped() error { return nil }
 
 func copyPath(dataDir string) string {
-	return filepath.Join(filepath.Dir(databasePath(dataDir)), copyName)
+	return filepath.Join(filepath.Dir(datadir.DatabaseIn(dataDir)), copyName)
 }
 
 // TestRealEtcd defragments the database of an etcd that was killed. etcd must start with the same
@@ -76,7 +76,7 @@ func TestRealEtcd(t *testing.T) {
 	must(t, os.WriteFile(copyPath(m.Dir), []byte("an old copy"), 0o600))
 	must(t, c.Replace(ctx, stopped))
 	must(t, c.Close())
-	if size := get(os.Stat(databasePath(m.Dir))).Size(); size > 1<<20 {
+	if size := get(os.Stat(datadir.DatabaseIn(m.Dir))).Size(); size > 1<<20 {
 		t.Errorf("the new file has %d bytes, want at most 1 MiB", size)
 	}
 
@@ -96,8 +96,8 @@ func TestRealEtcd(t *testing.T) {
 // newDatabase returns a data directory whose database has the given value in a nested bucket.
 func newDatabase(t *testing.T, value string) string {
 	dir := t.TempDir()
-	must(t, os.MkdirAll(filepath.Dir(databasePath(dir)), 0o700))
-	db := get(bolt.Open(databasePath(dir), 0o600, &bolt.Options{NoSync: true}))
+	must(t, os.MkdirAll(filepath.Dir(datadir.DatabaseIn(dir)), 0o700))
+	db := get(bolt.Open(datadir.DatabaseIn(dir), 0o600, &bolt.Options{NoSync: true}))
 	must(t, db.Update(func(tx *bolt.Tx) error {
 		outer := get(tx.CreateBucket([]byte("outer")))
 		return errors.Join(outer.Put([]byte("empty"), nil), get(outer.CreateBucket([]byte("inner"))).Put([]byte("key"), []byte(value)))
@@ -108,7 +108,7 @@ func newDatabase(t *testing.T, value string) string {
 
 func TestAttributesStay(t *testing.T) {
 	dir := newDatabase(t, "value")
-	path := databasePath(dir)
+	path := datadir.DatabaseIn(dir)
 	must(t, os.Chmod(path, 0o640))
 	if os.Getuid() == 0 {
 		must(t, os.Chown(path, 232, 233))
@@ -143,7 +143,7 @@ func TestPrepareRefuses(t *testing.T) {
 		"read the format of":            func(db string) error { return os.Truncate(db, 0) },
 	} {
 		dir := newDatabase(t, "value")
-		must(t, change(databasePath(dir)))
+		must(t, change(datadir.DatabaseIn(dir)))
 		if _, err := Prepare(dir); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Prepare returned %v, want an error with %q", err, want)
 		}
@@ -165,7 +165,7 @@ func TestFailureKeepsDatabase(t *testing.T) {
 		{"copy ", t.Context(), stopped, true},
 	} {
 		dir := newDatabase(t, "value")
-		path := databasePath(dir)
+		path := datadir.DatabaseIn(dir)
 		if page := os.Getpagesize(); c.damaged { // all pages except the two first ones
 			must(t, overwrite(path, int64(2*page), bytes.Repeat([]byte{0xff}, 6*page)))
 		}
@@ -186,7 +186,7 @@ func TestFailureKeepsDatabase(t *testing.T) {
 
 func TestCompare(t *testing.T) {
 	root := func(value string) *bolt.Cursor {
-		db := get(bolt.Open(databasePath(newDatabase(t, value)), 0, &bolt.Options{ReadOnly: true}))
+		db := get(bolt.Open(datadir.DatabaseIn(newDatabase(t, value)), 0, &bolt.Options{ReadOnly: true}))
 		tx := get(db.Begin(false))
 		t.Cleanup(func() { must(t, errors.Join(tx.Rollback(), db.Close())) })
 		return tx.Cursor()

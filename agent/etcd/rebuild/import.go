@@ -70,7 +70,7 @@ func (w workDir) importCopy(ctx context.Context, from string, end model.LogEnd, 
 	if err != nil {
 		return err
 	}
-	db, err := os.Stat(databaseIn(from))
+	db, err := os.Stat(datadir.DatabaseIn(from))
 	if err != nil {
 		return err
 	}

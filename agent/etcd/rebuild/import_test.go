@@ -100,6 +100,6 @@ func TestImportRefuses(t *testing.T) {
 	canceled, cancel := context.WithCancelCause(ctx)
 	cancel(errors.New("the agent stops"))
 	refuses(canceled, older, "the agent stops")
-	must(t, errors.Join(os.Remove(databaseIn(m.Dir)), os.Symlink(databaseIn(older), databaseIn(m.Dir))))
+	must(t, errors.Join(os.Remove(datadir.DatabaseIn(m.Dir)), os.Symlink(datadir.DatabaseIn(older), datadir.DatabaseIn(m.Dir))))
 	refuses(ctx, older, "not a regular file")
 }

@@ -41,7 +41,7 @@ func LastWritten(dirs datadir.Dirs) time.Time {
 // readLater reads the data in j.Dirs, unless that is older than the restored one. It works while etcd runs. Missing or
 // damaged data shows nothing, because that is a reason to restore.
 func (j Job) readLater(ctx context.Context, restored Contents, wanted leasedKeys) laterData {
-	path := databaseIn(j.Dirs.Data)
+	path := datadir.DatabaseIn(j.Dirs.Data)
 	db, err := peek.Database(path)
 	if err != nil || db.Revision < restored.Revision {
 		return laterData{}

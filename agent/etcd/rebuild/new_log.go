@@ -44,7 +44,7 @@ func firstIndex(last uint64, now time.Time) uint64 {
 // member that an operator adds by hand: if the index is above 5,000, etcd starts a new member only
 // after a further entry, and a cluster without clients has none.
 func (j Job) expireTokens(ctx context.Context, from source, built datadir.Dirs) error {
-	now, err := Describe(ctx, databaseIn(built.Data), true)
+	now, err := Describe(ctx, datadir.DatabaseIn(built.Data), true)
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (j Job) expireTokens(ctx context.Context, from source, built datadir.Dirs) 
 		return beginLogAt(built, firstIndex(from.applied, time.UnixMicro(j.Together.UnixMicro)))
 	}
 	// Ignore these errors, because missing or damaged data is a reason to restore.
-	old, _ := Describe(ctx, databaseIn(j.Dirs.Data), true)
+	old, _ := Describe(ctx, datadir.DatabaseIn(j.Dirs.Data), true)
 	if !now.HasUsers && !old.HasUsers {
 		return nil
 	}
@@ -67,7 +67,7 @@ func (j Job) expireTokens(ctx context.Context, from source, built datadir.Dirs) 
 // at 1. The files then look like those of a member that has received a snapshot from its leader. All
 // versions of etcd start from such files.
 func beginLogAt(dirs datadir.Dirs, index uint64) error {
-	db := databaseIn(dirs.Data)
+	db := datadir.DatabaseIn(dirs.Data)
 	moved, err := moveSnapshot(filepath.Dir(db), index)
 	if err != nil {
 		return err

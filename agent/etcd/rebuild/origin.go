@@ -44,7 +44,7 @@ func (j Job) saveOrigin(ctx context.Context, dir string) error {
 	if j.Source == NoKeys {
 		return nil
 	}
-	c, err := Describe(ctx, databaseIn(dir), true)
+	c, err := Describe(ctx, datadir.DatabaseIn(dir), true)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (j Job) saveOrigin(ctx context.Context, dir string) error {
 	if o.Cluster, _, err = j.IDs(); err != nil {
 		return err
 	}
-	if o.Defaults, err = hasDefaults(ctx, databaseIn(dir)); err != nil {
+	if o.Defaults, err = hasDefaults(ctx, datadir.DatabaseIn(dir)); err != nil {
 		return err
 	}
 	if j.Snapshot == "" {

@@ -175,7 +175,7 @@ func (j Job) run(ctx context.Context, onlyBuild bool, report func(string)) error
 		if err := w.build(ctx, j, report); err != nil {
 			return errors.Join(err, w.removeDir())
 		}
-	} else if built := databaseIn(w.path(newDir)); exists(built) {
+	} else if built := datadir.DatabaseIn(w.path(newDir)); exists(built) {
 		// The interrupted attempt can be months old, and other clusters can have served since then.
 		if err := j.raiseRevision(ctx, built); err != nil {
 			return err
@@ -236,7 +236,7 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 	if err != nil {
 		return err
 	}
-	if err := from.replay(ctx, databaseIn(part), report); errors.Is(err, ErrUncertain) {
+	if err := from.replay(ctx, datadir.DatabaseIn(part), report); errors.Is(err, ErrUncertain) {
 		return fmt.Errorf("%w. To continue without the last %d log entries, run on the same node: %s", err, from.tail.missingEntries(), shell.Command("quorumd restore --no-checksum", from.path))
 	} else if err != nil {
 		return err
@@ -246,14 +246,14 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 	}
 	var leases Leases
 	if j.DropLeases || j.Expiry.Applies {
-		if leases, err = j.JudgeLeases(ctx, cmp.Or(j.Snapshot, databaseIn(part))); err != nil { // the copy has lost the old members
+		if leases, err = j.JudgeLeases(ctx, cmp.Or(j.Snapshot, datadir.DatabaseIn(part))); err != nil { // the copy has lost the old members
 			return err
 		}
 	}
-	if err := j.raiseRevision(ctx, databaseIn(part)); err != nil {
+	if err := j.raiseRevision(ctx, datadir.DatabaseIn(part)); err != nil {
 		return err
 	}
-	if err := j.finishDatabase(ctx, databaseIn(part), leases, report); err != nil {
+	if err := j.finishDatabase(ctx, datadir.DatabaseIn(part), leases, report); err != nil {
 		return err
 	}
 	if err := j.expireTokens(ctx, from, datadir.Dirs{Data: part, WAL: log}); err != nil {
@@ -381,7 +381,7 @@ func Newer(a, b string) bool {
 func (j Job) CheckSpace() error {
 	var size int64
 	if j.Source != NoKeys {
-		info, err := os.Stat(cmp.Or(j.Snapshot, databaseIn(j.Dirs.Data)))
+		info, err := os.Stat(cmp.Or(j.Snapshot, datadir.DatabaseIn(j.Dirs.Data)))
 		if err != nil {
 			return err
 		}

@@ -115,7 +115,7 @@ func TestRun(t *testing.T) {
 	// With a higher index, etcd would skip the first entries of its new log.
 	first, err := LastEntry(job.Dirs)
 	must(t, err)
-	if c, err := Describe(ctx, databaseIn(newest.Dir), true); err != nil || c.Applied != first.Index {
+	if c, err := Describe(ctx, datadir.DatabaseIn(newest.Dir), true); err != nil || c.Applied != first.Index {
 		t.Errorf("the new database has the raft index %d, error %v; want %d, where the new log ends", c.Applied, err, first.Index)
 	}
 	cl.SetToken(job.Token)

@@ -148,7 +148,7 @@ func etcdApplies(t *testing.T, m *etcdproc.Member) bool {
 // the request, and must not fail for a request that each etcd refuses.
 func TestRefusedRequests(t *testing.T) {
 	m, user := stoppedWithUsers(withTimeout(t), t, "")
-	before, err := Describe(t.Context(), databaseIn(m.Dir), true)
+	before, err := Describe(t.Context(), datadir.DatabaseIn(m.Dir), true)
 	must(t, err)
 	if !etcdApplies(t, withRequest(t, m, user, refusedRequest{request: txnOf(putOp(&pb.PutRequest{Key: []byte("own")}))})) {
 		t.Fatal("etcd does not apply a valid request in its log")
@@ -172,7 +172,7 @@ func TestAfterUncertainLog(t *testing.T) {
 	ctx := withTimeout(t)
 	m, user := stoppedWithUsers(ctx, t, "3.6")
 	m = withRequest(t, m, user, refusedRequests()[0])
-	job, db := jobFor(m, "successor"), databaseIn(m.Dir)
+	job, db := jobFor(m, "successor"), datadir.DatabaseIn(m.Dir)
 	must(t, Export(ctx, job.Dirs, func(r io.Reader, c Contents) error {
 		n, err := io.Copy(io.Discard, r)
 		if !errors.Is(c.WithoutLog, ErrUncertain) || n < c.Size {

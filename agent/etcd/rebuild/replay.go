@@ -42,7 +42,7 @@ type source struct {
 // yet. These include entries that are not marked as committed, because the leader may have reported
 // their success to clients.
 func readSource(ctx context.Context, dirs datadir.Dirs) (source, error) {
-	s := source{path: databaseIn(dirs.Data)}
+	s := source{path: datadir.DatabaseIn(dirs.Data)}
 	c, err := Describe(ctx, s.path, true)
 	if err != nil {
 		return s, err
@@ -68,9 +68,6 @@ func readSource(ctx context.Context, dirs datadir.Dirs) (source, error) {
 	}
 	return s, nil
 }
-
-// databaseIn returns the path of the database in a data directory.
-func databaseIn(dataDir string) string { return filepath.Join(dataDir, "member", "snap", "db") }
 
 // replay applies the missing log entries to a copy of the database.
 func (s source) replay(ctx context.Context, copyPath string, report func(string)) error {

@@ -17,7 +17,7 @@ import (
 // 0. It ignores what it cannot read, because missing or damaged data is a reason to restore.
 func HighestRevision(ctx context.Context, dirs datadir.Dirs) (highest int64) {
 	for _, dir := range append(datadir.Archives(dirs.Data), dirs.Data) {
-		c, _ := Describe(ctx, databaseIn(dir), true)
+		c, _ := Describe(ctx, datadir.DatabaseIn(dir), true)
 		highest = model.HigherRevision(highest, c.Revision)
 	}
 	return highest
@@ -26,7 +26,7 @@ func HighestRevision(ctx context.Context, dirs datadir.Dirs) (highest int64) {
 // RaiseAgain raises the revision of data that a job has installed, because another cluster can have served since
 // then. etcd must never have started with this data.
 func (j Job) RaiseAgain(ctx context.Context) error {
-	return j.raiseRevision(ctx, databaseIn(j.Dirs.Data))
+	return j.raiseRevision(ctx, datadir.DatabaseIn(j.Dirs.Data))
 }
 
 // raiseRevision sets the revision of the new database above all that clients can have seen, and

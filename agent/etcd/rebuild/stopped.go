@@ -41,7 +41,7 @@ func OpenStopped(ctx context.Context, dirs datadir.Dirs) (Stopped, error) {
 		}
 		s.Written = info.ModTime().UTC().Truncate(time.Millisecond).Add(fileClockLag)
 	}
-	s.Contents, err = Describe(ctx, databaseIn(dirs.Data), true)
+	s.Contents, err = Describe(ctx, datadir.DatabaseIn(dirs.Data), true)
 	return s, err
 }
 

@@ -3,7 +3,6 @@ package rebuild
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -34,7 +33,7 @@ func DataVersion(dirs datadir.Dirs) (model.Version, error) {
 		return model.Version{}, err
 	}
 	var stored string
-	err = viewFile(filepath.Join(dirs.Data, "member", "snap", "db"), func(_ *os.File, _ int64, tx *bbolt.Tx) error {
+	err = viewFile(datadir.DatabaseIn(dirs.Data), func(_ *os.File, _ int64, tx *bbolt.Tx) error {
 		if b := tx.Bucket(schema.Cluster.Name()); b != nil {
 			stored = string(b.Get(schema.ClusterClusterVersionKeyName))
 		}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/quorumd/quorumd/agent/etcd/datadir"
 )
 
 // find returns the first program that knows the subcommand. For example, that of etcd 3.5 cannot cancel a downgrade.
@@ -32,7 +34,7 @@ func programs(dataDir string) (all []string) {
 			all = append(all, program)
 		}
 	}
-	if process := etcdWith(filepath.Join(dataDir, "member", "snap", "db")); process != "" {
+	if process := etcdWith(datadir.DatabaseIn(dataDir)); process != "" {
 		etcd, err := os.Readlink(filepath.Join(process, "exe"))
 		if root := filepath.Join(process, "root"); err == nil && isProtected(root, nextTo(etcd)) {
 			add(filepath.Join(root, nextTo(etcd)))

@@ -178,7 +178,7 @@ func (n Node) data() model.Data {
 	return data
 }
 
-func (n Node) database() string { return filepath.Join(n.DataDir, "member", "snap", "db") }
+func (n Node) database() string { return datadir.DatabaseIn(n.DataDir) }
 
 // self returns this node's member as its manifest describes it.
 func (n Node) self() Member {

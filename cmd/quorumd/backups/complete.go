@@ -3,7 +3,6 @@ package backups
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/backup/source"
@@ -52,7 +51,7 @@ func ownRevision(a *cli.App) (model.ClusterID, int64) {
 	cfg := a.RunningConfig()
 	dir, _ := cli.LocalData(cfg)
 	data, _ := datadir.Inspect(datadir.Dirs{Data: dir, WAL: record.Store{Dir: cfg.StateDir}.AllowedDirs().WAL})
-	db, _ := peek.Database(filepath.Join(dir, "member", "snap", "db"))
+	db, _ := peek.Database(datadir.DatabaseIn(dir))
 	return data.Cluster, db.Revision
 }
 

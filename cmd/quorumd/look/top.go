@@ -16,6 +16,7 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/backup/source"
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/keychange"
 	"github.com/quorumd/quorumd/agent/etcd/peek"
 	"github.com/quorumd/quorumd/agent/restore"
@@ -109,13 +110,11 @@ func parsePrefix(args []string) (top.Name, error) {
 	return top.Name(p[0]), nil
 }
 
-func databaseIn(dataDir string) string { return filepath.Join(dataDir, "member", "snap", "db") }
-
 // topOfMember returns an error only if it could read neither part.
 func topOfMember(ctx context.Context, a *cli.App, r *topReport) error {
 	cfg, began := a.RunningConfig(), time.Now()
 	dir, pid := cli.LocalData(cfg)
-	r.Source = databaseIn(dir)
+	r.Source = datadir.DatabaseIn(dir)
 	a.UI.Say("Reading the database, and watching the clients ...")
 	var clients top.Clients
 	var errClients error
@@ -177,8 +176,8 @@ func topOfSnapshot(ctx context.Context, a *cli.App, r *topReport, snapshot strin
 	q := top.Query{Prefix: r.Prefix, Gentle: pid != 0, Progress: a.UI.Transfer("read")}
 	info, missing := os.Stat(snapshot)
 	if missing == nil && info.IsDir() {
-		if path = databaseIn(snapshot); filepath.Base(snapshot) == "member" {
-			path = databaseIn(filepath.Dir(filepath.Clean(snapshot)))
+		if path = datadir.DatabaseIn(snapshot); filepath.Base(snapshot) == "member" {
+			path = datadir.DatabaseIn(filepath.Dir(filepath.Clean(snapshot)))
 		}
 	}
 	data, err := top.ReadData(ctx, path, q)
