@@ -20,52 +20,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quorumd/quorumd/agent/backup/backupkey"
 	"github.com/quorumd/quorumd/agent/host/reserve"
 	"github.com/quorumd/quorumd/agent/model"
 )
-
-// Options are the settings of a Store. Mounted and Reserve are for a directory, and those after them are for S3.
-type Options struct {
-	// Compress makes the store compress new snapshots with zstd. It reads both kinds in any case.
-	Compress bool
-	// Keys encrypts new snapshots and segments, and decrypts stored ones. It can be nil.
-	Keys *backupkey.Ring
-	// Expires gives new regular snapshots a name to which the default retention applies.
-	Expires bool
-	// Frugal makes the process save memory until end is called. It can be nil.
-	Frugal func() (end func())
-	// NeedsChoice turns [Store.CheckPlain] on, for the cluster with this Name.
-	NeedsChoice bool
-	Name        string
-	// Mounted returns an error if a file system should be mounted at the directory, but is not. It can
-	// be nil.
-	Mounted func(ctx context.Context, dir string) error
-	// Reserve returns the guard of the etcd on this machine, for the snapshots and the log. It can be nil.
-	Reserve func(context.Context) reserve.Guard
-	// KMSKey is the KMS key that encrypts new files. Default: the bucket's own encryption.
-	KMSKey string
-	// AES256 makes each upload request S3's own encryption with a header, which the policy of a
-	// bucket can require. KMSKey overrides it.
-	AES256 bool
-	// VirtualHosts puts the bucket's name into the host name of a custom endpoint. Default: the name
-	// is in the path.
-	VirtualHosts bool
-	// Credentials signs the requests. Default: the credentials in the SDK's configuration.
-	Credentials aws.CredentialsProvider
-	// Region is the region in which the store first looks for the bucket. If the bucket is in another
-	// region, the store finds it there. Default: the region in the SDK's configuration, or else the
-	// region of this instance.
-	Region string
-	// IPv6Only reports whether this machine has no IPv4 address. The store then uses the dual-stack
-	// endpoint of S3, unless the SDK's configuration names another one.
-	IPv6Only bool
-	// NoMetadata keeps the store from contacting instance metadata for its region or its credentials.
-	NoMetadata bool
-}
 
 // Store keeps the snapshots of one or several clusters. Its methods are safe for concurrent use.
 type Store struct {
@@ -96,36 +56,6 @@ type Store struct {
 	// rewrite keeps Withdraw from overwriting a mark. A review holds it for reading, because it changes
 	// each description only once.
 	rewrite sync.RWMutex
-}
-
-// storage is where a Store keeps its files. Their names are relative paths with slashes. The error
-// fs.ErrNotExist means that a file does not exist, and fs.ErrExist that it exists. After any other
-// error, it is unknown whether the file exists.
-type storage interface {
-	// list returns the files whose name begins with a prefix, sorted by name.
-	list(ctx context.Context, prefix string) ([]file, error)
-	// children returns the files and directories directly in a directory, in any order. The name of a
-	// directory ends with a slash.
-	children(ctx context.Context, dir string) ([]file, error)
-	// sorted calls visit for the files anywhere below a directory whose name is greater than after, in the order of
-	// their names, until visit returns false.
-	sorted(ctx context.Context, dir, after string, expected batch, visit func(file) bool) error
-	open(ctx context.Context, name string) (io.ReadCloser, error)
-	// write stores a file. If write fails, no file exists, not even an incomplete one.
-	write(ctx context.Context, name string, r io.Reader) error
-	// create stores a small file, unless a file with this name exists.
-	create(ctx context.Context, name string, data []byte) error
-	// remove deletes a file. It is no error if the file does not exist.
-	remove(ctx context.Context, name string) error
-}
-
-// file is one of the files that list returns.
-type file struct {
-	name    string
-	changed time.Time // when the file was last written
-	size    int64
-	// archived reports whether S3 sends the file only after a request to restore it.
-	archived bool
 }
 
 // Open returns the store at a URL: s3://bucket/prefix or file:///directory. It sends no request to
