@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"os"
-	"path/filepath"
-	"slices"
 
 	"github.com/quorumd/quorumd/agent/backup/source"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
@@ -37,16 +35,10 @@ func expiryOf(s *source.Snapshot, own datadir.Dirs, highest int64, o Options) re
 	if err != nil || !named.IsDir() {
 		return rebuild.ExpirySince(cmp.Or(s.Replayed.At.Time, s.Backup.Time))
 	}
-	isOwn := slices.ContainsFunc([]string{own.Data, filepath.Join(own.Data, "member")}, func(dir string) bool {
-		info, err := os.Stat(dir)
-		return err == nil && os.SameFile(named, info)
-	})
-	if isOwn && highest <= s.Contents.Revision { // the last state of the cluster
+	dir, _ := datadir.Named(o.Snapshot) // the snapshot was opened with the same call
+	named, _ = os.Stat(dir)
+	if info, _ := os.Stat(own.Data); os.SameFile(named, info) && highest <= s.Contents.Revision { // the last state of the cluster
 		return rebuild.Expiry{}
-	}
-	dir := filepath.Clean(o.Snapshot)
-	if filepath.Base(dir) == "member" {
-		dir = filepath.Dir(dir)
 	}
 	return rebuild.ExpirySince(rebuild.LastWritten(datadir.Dirs{Data: dir}))
 }

@@ -246,12 +246,9 @@ func headOf(r io.Reader, size int) (io.Reader, string) {
 
 // fromDirectory copies the database of a stopped member, and adds the writes that are only in its log.
 func (o *opener) fromDirectory(ctx context.Context, dir string) (*Snapshot, error) {
-	dir, err := filepath.Abs(dir)
+	dir, err := datadir.Named(dir)
 	if err != nil {
 		return nil, err
-	}
-	if filepath.Base(dir) == "member" {
-		dir = filepath.Dir(dir)
 	}
 	db, err := datadir.Lock(dir)
 	switch {

@@ -59,14 +59,18 @@ func (r *renewals) allow(cluster model.ClusterID) bool {
 	return r.made.Allow(cluster, time.Now())
 }
 
+func (r *renewals) stored(cluster model.ClusterID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.made = r.made.Stored(cluster, time.Now())
+}
+
 // renew uploads a snapshot because the store lacks one.
 func (b *Backups) renew(ctx context.Context, cluster model.ClusterID, size int64) (backup.Snapshot, error) {
 	b.recorded.Store(0) // the store can also lack the record of the cluster
 	s, err := b.uploadInTurn(ctx, size)
 	if err == nil {
-		b.renewals.mu.Lock()
-		defer b.renewals.mu.Unlock()
-		b.renewals.made = b.renewals.made.Stored(cluster, time.Now())
+		b.renewals.stored(cluster)
 	}
 	return s, err
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"runtime/debug"
 	"sync"
 	"time"
@@ -176,9 +175,11 @@ func topOfSnapshot(ctx context.Context, a *cli.App, r *topReport, snapshot strin
 	q := top.Query{Prefix: r.Prefix, Gentle: pid != 0, Progress: a.UI.Transfer("read")}
 	info, missing := os.Stat(snapshot)
 	if missing == nil && info.IsDir() {
-		if path = datadir.DatabaseIn(snapshot); filepath.Base(snapshot) == "member" {
-			path = datadir.DatabaseIn(filepath.Dir(filepath.Clean(snapshot)))
+		dir, err := datadir.Named(snapshot)
+		if err != nil {
+			return err
 		}
+		path = datadir.DatabaseIn(dir)
 	}
 	data, err := top.ReadData(ctx, path, q)
 	if missing != nil || errors.Is(err, peek.ErrNoDatabase) {
