@@ -32,6 +32,7 @@
 //	backup   how much longer a write takes while an agent uploads a backup
 //	restore-test
 //	         how much longer a write takes while an agent tests a restore
+//	year     the memory of an agent whose bucket has the snapshots of a year
 //	log      how much longer a write takes while an agent uploads etcd's log; that agent's memory
 //	local-idle, local-backup, local-log
 //	         like booted, backup and log, and with their flags, but each of three members has its own store
@@ -135,6 +136,7 @@ var parts = []struct {
 	{"full", measureFull},
 	{"backup", measureBackup},
 	{"restore-test", measureRestoreTest},
+	{"year", measureYear},
 	{"log", measureLog},
 	{"local-idle", measureLocalIdle},
 	{"local-backup", measureLocalBackup},
@@ -187,7 +189,7 @@ func newRoot() *cobra.Command {
 	f.IntSliceVar(&o.sizes, "sizes", []int{3, 5}, `cluster sizes for the parts "replace" and "stuck"`)
 	f.IntSliceVar(&o.waiters, "waiters", []int{100, 1000, 5000}, `numbers of waiting nodes for the part "lock"`)
 	f.IntVar(&o.mib, "mib", values, `size of the large database for the parts "defrag" and "recover", in MiB`)
-	f.Float64Var(&o.scale, "scale", 1, `factor for the sizes of the databases in the parts "backup", "restore-test", "history", "week", "undelete", "verify", "top", "top-files", "compress", "encrypt" and "upload"`)
+	f.Float64Var(&o.scale, "scale", 1, `factor for the sizes of the databases in the parts "backup", "restore-test", "year", "history", "week", "undelete", "verify", "top", "top-files", "compress", "encrypt" and "upload"`)
 	f.StringVar(&o.etcd, "etcd", "3.6", "minor version of etcd; must be the name of a directory in test/world/etcd")
 	f.StringVar(&o.quorumd, "quorumd", "", "path of the agent's stripped binary (default: build the agent from this checkout)")
 	f.StringVar(&o.logs, "logs", "", "directory for the logs of all nodes (default: no logs)")
