@@ -161,7 +161,7 @@ func (r *Recorder) notify() {
 	r.changed = make(chan struct{})
 }
 
-// etcd allows no write to a cluster that this node has not joined, that has an alarm, or that awaits a restore.
+// etcd allows no write to a cluster that is not this node's, that has an alarm, or that awaits a restore.
 func (r *Recorder) etcd(s model.Summary) Etcd {
 	list := &r.v.Members.Value
 	if !r.v.Members.Known() {
@@ -171,8 +171,9 @@ func (r *Recorder) etcd(s model.Summary) Etcd {
 		return Etcd{Cluster: list.Cluster}
 	}
 	awaitsRestore := slices.ContainsFunc(r.v.Breaks, func(b model.Break) bool { return !b.Settled })
-	hasJoined := list.Cluster == r.state.Memory.Cluster
-	return Etcd{Cluster: list.Cluster, Revision: list.EventsRevision, MayWrite: hasJoined && s.State != model.ClusterDown && !awaitsRestore}
+	// A node with a new disk reports the removal of its old member at once, because it may never join.
+	isOwn := list.Cluster == r.state.Memory.Cluster || list.Cluster == r.work.removesFrom
+	return Etcd{Cluster: list.Cluster, Revision: list.EventsRevision, MayWrite: isOwn && s.State != model.ClusterDown && !awaitsRestore}
 }
 
 func (r *Recorder) add(news ...Event) {

@@ -13,6 +13,8 @@ import (
 type work struct {
 	// removal is the event of the last attempt to remove a member, until the member is gone.
 	removal Event
+	// removesFrom is the cluster of that attempt. It stays afterwards.
+	removesFrom model.ClusterID
 	// restarted is when the last action that restarts etcd has ended.
 	restarted time.Time
 	// defragRequested reports whether an operator has asked this node for its next defragmentation.
@@ -28,7 +30,7 @@ func (r *Recorder) beginAction(d *model.Decision) {
 	}
 	switch act := d.Action.(type) {
 	case model.RemoveMember:
-		r.work.removal = r.removal(act)
+		r.work.removal, r.work.removesFrom = r.removal(act), act.Cluster
 	case model.Reboot:
 		r.beginReboot(act)
 	case model.Defragment:

@@ -120,3 +120,16 @@ func TestClockWasAhead(t *testing.T) {
 		t.Error("an event in the future would make each forced election fail")
 	}
 }
+
+// The other nodes would take the removal for an operator's, and keep that if this node never joins.
+func TestRepairIsSharedBeforeJoin(t *testing.T) {
+	n := newNode()
+	n.view.Record, n.state.Memory.Member, n.state.Memory.Cluster = model.Record{}, 0, 0
+	if n.wait(1); n.state.Etcd.MayWrite {
+		t.Fatal("a node may write to a cluster that it has only found")
+	}
+	n.act(model.RemoveMember{Cluster: 7, Member: 0xa, Why: model.RemovedDataLost}, nil)
+	if !n.state.Etcd.MayWrite || len(n.state.Events) != 1 || n.state.Events[0].Member != 0xa {
+		t.Errorf("got %+v with %v, want the repair of member a, and a write", n.state.Etcd, n.state.Events)
+	}
+}
