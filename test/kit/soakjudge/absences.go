@@ -11,6 +11,9 @@ const (
 	backupFailure = "backup-failure"
 )
 
+// voters is the size of the cluster.
+const voters = 3
+
 // isPeriod reports whether an event is compared with the client's record, and not with what the test has done.
 func isPeriod(e Event) bool {
 	return slices.Contains([]string{outage, absence, risk, backupFailure}, e.Kind)
@@ -26,6 +29,9 @@ func (r Record) spanOf(e Event) Span {
 // judgeAbsences compares the events with the client's reads through each member.
 func (r Record) judgeAbsences(v *violations, events []Event) {
 	for _, n := range r.Nodes {
+		if len(n.Reads) == 0 && n.InService.length() > noticeable {
+			v.add("missing record: the client has never read through %s", n.Name)
+		}
 		isAway := func(e Event) bool { return e.Kind == outage || e.Kind == absence && e.Node == n.Name }
 		isGone := func(e Event) bool { return e.Node == n.Name && (e.Kind == "leave" || e.Kind == "removal") }
 		for _, gap := range r.pausesOf(n.Reads, noticeable) {
@@ -53,7 +59,22 @@ func (r Record) judgeAbsences(v *violations, events []Event) {
 		if e.Kind == backupFailure && !slices.ContainsFunc(r.Scenes, func(s Scene) bool { return s.has(r.spanOf(e).To) && !s.Incident.From.IsZero() }) {
 			v.add("false event: %s in the scene %s", e, r.SceneAt(e.Time))
 		}
+		// Without an absence, only a missing voter is a risk.
+		rest := r.uncovered(r.spanOf(e), events, func(e Event) bool { return e.Kind == outage || e.Kind == absence })
+		if end := (Span{rest.To.Add(-noticeable), rest.To.Add(-noticeable / 2)}); e.Kind == risk && rest.length() > noticeable && r.readThrough(end) >= voters {
+			v.add("false event: %s, while the client has read through all voters", e)
+		}
 	}
+}
+
+// readThrough returns the number of members that have served the client in a period.
+func (r Record) readThrough(period Span) (members int) {
+	for _, n := range r.Nodes {
+		if slices.ContainsFunc(n.Reads, period.has) {
+			members++
+		}
+	}
+	return members
 }
 
 // uncovered returns the longest part of a period without one of the chosen events, which are sorted by their time.

@@ -35,6 +35,9 @@ func truthful() Record {
 			r.Writes = append(r.Writes, t)
 		}
 	}
+	for i := range r.Nodes { // without a pause, which TestAbsences adds
+		r.Nodes[i].Reads = []time.Time{r.Now}
+	}
 	for _, interval := range []time.Duration{15 * time.Second, time.Minute} {
 		r.Servers = append(r.Servers, Server{Interval: interval, Pages: []Series{
 			{Span: minutes(13, 16), Name: "EtcdStateUnknown"}, {Span: minutes(16, 19), Name: "EtcdDown"},
@@ -70,6 +73,7 @@ func TestViolations(t *testing.T) {
 		{"no events", func() { alive.Events = []Event{} }, "missing event, missing event"},
 		{"each event twice", func() { alive.Events = slices.Repeat(alive.Events, 2) }, "false event, false event"},
 		{"a shortened outage", func() { alive.Events[1].Time = minute(16) }, "missing event, false event"},
+		{"the client has not read", func() { gone.Reads = nil }, "missing record"},
 		{"no line", func() { gone.Journal = nil }, "wrong journal"},
 		{"two lines", func() { gone.Journal = slices.Repeat(gone.Journal, 2) }, "wrong journal"},
 		{"a leave counts as a crash", func() { slow.Crashes = []Series{{Span: minutes(3, 4), Node: "a"}} }, "false crash"},
@@ -106,10 +110,13 @@ func TestAbsences(t *testing.T) {
 		"no risk":             {26, []Event{away}, 1},
 		"a shortened absence": {28, []Event{away, atRisk}, 2},
 		"a prolonged absence": {24, []Event{away, atRisk}, 1},
+		"a prolonged risk":    {26, []Event{away, {Kind: risk, Time: minute(22), Ended: minute(28)}}, 1},
 		"failed backups":      {22, []Event{{Kind: backupFailure, Time: minute(2), Ended: minute(3)}}, 1},
 	} {
 		r := truthful()
 		r.Nodes[1].Reads = slices.DeleteFunc(slices.Clone(r.Writes), func(t time.Time) bool { return t.Before(minute(19)) || minutes(22, c.until).has(t) })
+		others := slices.DeleteFunc(slices.Clone(r.Writes), func(t time.Time) bool { return t.Before(minute(19)) })
+		r.Nodes = append(r.Nodes, Node{Name: "d", Reads: others}, Node{Name: "e", Reads: others})
 		var v violations
 		if r.judgeAbsences(&v, c.events); len(v) != c.want {
 			t.Errorf("%s: got %q, want %d violations", name, v, c.want)
