@@ -85,6 +85,9 @@ type Summary struct {
 // FirstLineLength is the highest number of characters in the first line of quorumd status.
 const FirstLineLength = 200
 
+// AdviceLength is the room for the words of the second line, which are as long as the first line. The command follows them.
+const AdviceLength = FirstLineLength - len("do: ")
+
 // RunbookURL is the address of the runbook. A [Summary] has the anchor of its section.
 const RunbookURL = "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md"
 

@@ -68,6 +68,9 @@ func (c Cluster) OnlyWarns() bool { return c.Situation == problem.OnlyWarning }
 // FirstLine returns the field Text with at most room characters.
 func (c Cluster) FirstLine(room int) string { return c.line().Fit(room) }
 
+// SecondLine returns the short form of the field Do.
+func (c Cluster) SecondLine() string { return c.Diagnosis.do(c.Do).FitAdvice(model.AdviceLength) }
+
 // ClusterFrom returns the two lines of this status, as another node must show them.
 func (s Status) ClusterFrom(node string) Cluster {
 	c := s.Cluster

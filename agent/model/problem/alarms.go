@@ -15,7 +15,7 @@ var (
 	AwaitRepair     = wait("Wait, because the agent on {node} archives its data, and joins again")
 	RepairStalls    = stalled("{node} does not join again", "{node2}")
 	Repair          = run("Archive the wrong data, and get that of the majority. Run on {node}", rejoin)
-	RemoveObstacle  = decide("{node} could not join again, because {text}. Correct that. To see the next step, run", status)
+	RemoveObstacle  = decide("{node} could not join again<, because {text}>. Correct the cause. To see the next step, run", status)
 	ReleaseToRepair = decide(repairWaits, release)
 	ReleaseInAlarm  = decide(repairWaits+", even if etcd refuses that", release)
 	ReplaceBadDisk  = decide(wrongTwice+"Replace its disk together with the instance", given).onStatic(decide(wrongTwice+"Replace its disk, with the steps in", explain+"DataRepaired"))

@@ -84,6 +84,9 @@ const (
 	Expired say.Phrase = "expired on {time}"
 	WithCA  say.Phrase = "{text} with its CA {name}"
 
+	// Prepare has the changes of etcd's settings after which a restart closes the gateway.
+	Prepare say.Phrase = "prepare etcd's next start<: {text}>"
+
 	gateway   = "etcd's HTTP gateway on {this node} "
 	mayBeOpen = gateway + "may serve requests without a login, and the agent cannot try that"
 )

@@ -56,7 +56,7 @@ const (
 	NotMounted       say.Phrase = "etcd's data is behind {file}, which is not mounted: mount it; if you have moved the data on purpose, run: " + explain + "AwaitMount"
 	MountedOver      say.Phrase = "a new mount at {file} hides etcd's data: unmount it; if you have replaced the disk on purpose, run: " + explain + "AwaitMount"
 	// UnknownFiles takes the place of the path of etcd's files.
-	UnknownFiles = "the directory member out of etcd's data directory"
+	UnknownFiles = "the subdirectory member of etcd's data"
 )
 
 func hangs(when say.Phrase) *Problem {
@@ -87,14 +87,14 @@ var (
 
 const (
 	unitFails   say.Phrase = "etcd's unit keeps failing on {this node}[ ({text})]"
-	correctUnit say.Phrase = "Correct the error, and etcd starts again"
+	correctUnit say.Phrase = "Correct the error<, and etcd starts again>"
 	And         say.Phrase = "{text}[, and {text2}]"
 )
 
 // A change of etcd has failed, or cannot work.
 var (
 	ChangeFailed     = warning("ChangeFailed", 0, changeFailed, "{text}", decide("Undo or correct the change on all nodes, restart each agent whose quorumd.yaml has changed, and run", restartAll))
-	FellBack         = ChangeFailed.or("{text}", readError("Undo or correct the change on all nodes, restart each agent whose quorumd.yaml has changed, and run "+restartAll, "etcd's error", "{this node}"))
+	FellBack         = ChangeFailed.or("{text}", readError("Undo or correct the change on all nodes, restart each agent whose quorumd.yaml has changed, and run "+restartAll, "the error", "{this node}"))
 	CorrectionUnread = ChangeFailed.or("{text}, and the agent has not read the changed quorumd.yaml", run("Let the agent give etcd the new settings. Run on {this node}", newAgent))
 	ChangeUnsafe     = ChangeFailed.because("", "{this node} does not restart etcd, and does not reboot"+verdict, Correct)
 	RunsWithChange   = ChangeFailed.or("{text}"+noFallback,

@@ -7,7 +7,7 @@ import "github.com/quorumd/quorumd/agent/model/say"
 var (
 	NoClusterYet = situation("NoClusterYet", "MembersUnavailable", allLost, "{this node} has not found a cluster yet"+verdict, wait("Wait, because the agents look for the cluster, or start it"))
 	SeeWait      = decide("See what {this node} waits for", given)
-	FounderStays = decide("No cluster starts before {node} has left. If nobody needs its data, terminate {node} with '{command}'. To see why it stays, run on it", status)
+	FounderStays = decide("No cluster starts before {node} has left. If nobody needs its data, run '{command}'. To see why it stays, run on it", status)
 	Founding     = situation("Founding", "", allLost, "", wait("Wait, because the agents start a new cluster"))
 
 	ClusterMissing    = situation("ClusterMissing", "ClusterMissing", allLost, "", wait("Wait, because the agent asks the other nodes"))
@@ -41,13 +41,13 @@ var (
 	OtherCluster = JoinNeedsOperator.because("OtherCluster", "{text}, so {this node} does not join",
 		decide("Leave that cluster as it is. "+sameTag+"If this group is a copy, see", explain+"OtherCluster"))
 	CopyWithBackup = OtherCluster.or("{text}[; {text2}, so this group is probably a copy]",
-		decide("Leave the other group as it is. "+sameTag+"Otherwise start an empty cluster with '"+discard+"', or copy that cluster's newest backup", "quorumd recover --other-cluster"))
+		decide("Leave the other group as it is. "+sameTag+"To start empty, run '"+discard+"'. To copy that cluster's backup, run", "quorumd recover --other-cluster"))
 	CopyWithoutBackup = OtherCluster.or(CopyWithBackup.Cause, decide("Leave the other group as it is. "+sameTag+"To start an empty cluster, run", discard))
 )
 
 const (
 	listBackups = "quorumd backup list"
-	sameTag     = "If both groups hold one cluster, give them the same tag quorumd:cluster. "
+	sameTag     = "If both hold one cluster, give them the same tag quorumd:cluster. "
 	joinServing = "To archive this data and join the cluster that serves, run on {this node}"
 )
 

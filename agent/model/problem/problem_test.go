@@ -1,6 +1,7 @@
 package problem_test
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model/explain"
 	"github.com/quorumd/quorumd/agent/model/problem"
 	"github.com/quorumd/quorumd/agent/model/say"
+	"github.com/quorumd/quorumd/test/kit/phrases"
 )
 
 // room is what the longest state leaves of the first line.
@@ -44,34 +46,33 @@ func words(text string) []string {
 }
 
 // TestFirstLines renders each declaration as the problem of all seven hosts, and as a fault that one of them reports.
+// A problem without a cause of its own quotes a finished sentence, or adds a cause to another one.
 func TestFirstLines(t *testing.T) {
 	for _, p := range problem.All() {
-		if p.Cause == "" { // its rule takes the cause of another problem
-			continue
-		}
 		var statements []say.Statement
 		for i, host := range hosts() {
-			statements = append(statements, say.Statement{Node: host, Text: p.Cause.With(values(i)...)})
+			statements = append(statements, say.Statement{Node: host, Text: cmp.Or(p.Cause, "{text}").With(values(i)...)})
 		}
 		reported := problem.Reports.With(say.Node(hosts()[0]), statements[0].Text.From(hosts()[0]))
-		for _, cause := range []say.Text{statements[0].Text, reported, say.Join(say.Merge(statements)...)} {
-			for _, state := range model.ClusterStates() {
-				checkLine(t, p, model.Summary{State: state, Voters: 7, Healthy: 6, Cause: cause.String(), Diagnosis: cause}.Line())
+		withAnother := say.Join(statements[0].Text, problem.VoterKeepsCrashing.Cause.With(values(1)...))
+		for _, cause := range []say.Text{statements[0].Text, reported, withAnother, say.Join(say.Merge(statements)...)} {
+			s := model.Summary{Voters: 7, Healthy: 6, Cause: cause.String(), Diagnosis: cause}
+			for _, s.State = range model.ClusterStates() {
+				checkLine(t, p, s.Line())
 			}
+			s.State = model.ClusterDown // another agent knows more
+			checkLine(t, p, problem.ReportedBy.With(s.Line().From(hosts()[0]), say.Node(hosts()[0])))
 		}
 	}
 }
 
-// brokenOff matches a gap in a sentence, and an end at which no sentence ends.
-var brokenOff = regexp.MustCompile(`\.\.\.|…|  |\(\)| [,;:)]|[,;:] ?[,;:]|([,;:(]| (and|but|because|so|of|on|the|a|to|with)) ?$`)
-
 func checkLine(t *testing.T, p *problem.Problem, whole say.Text) {
 	t.Helper()
-	line, known := whole.Fit(room), append(words(whole.String()), words("and 2 3 4 5 6 7 other a node nodes")...)
+	line, known := whole.Fit(room), append(words(whole.String()), words("and 2 3 4 5 6 7 other a node nodes see also")...)
 	if n := utf8.RuneCountInString(line); n > room || strings.ContainsAny(whole.String(), "{}[]<>") {
 		t.Errorf("%s has %d characters, or lacks a value: %s", p.Name, n, line)
 	}
-	if line == say.TooLong || brokenOff.MatchString(line) || strings.Count(line, "(") != strings.Count(line, ")") {
+	if !phrases.IsWhole(line) {
 		t.Errorf("%s has no whole sentence: %s\nThe whole text is: %s", p.Name, line, whole)
 		return
 	}
@@ -88,7 +89,7 @@ func checkLine(t *testing.T, p *problem.Problem, whole say.Text) {
 // ownersWork matches a command that needs etcd's unit, or lets the agents change the members.
 var ownersWork = regexp.MustCompile(`\bnone\b|quorumd (rejoin|force-election|restart)`)
 
-// TestSecondLines renders each step on each platform.
+// TestSecondLines renders each step on each platform, as its own node and another one show it.
 func TestSecondLines(t *testing.T) {
 	for name, platform := range platforms {
 		cfg := model.Config{Platform: platform, EtcdUnit: "etcd-member.service"}
@@ -96,12 +97,14 @@ func TestSecondLines(t *testing.T) {
 			cfg.EtcdUnit = model.NoUnit
 		}
 		for _, declared := range problem.Steps() {
-			s := cfg.Advise(declared, values(0)...)
+			s := cfg.Advise(declared, append([]say.Text{say.Detail("process 12345")}, values(0)...)...)
 			if s.Do == "" || strings.ContainsAny(s.Do+s.Command, "{}[]<>") {
 				t.Errorf("on %s, a step lacks a value: %s: %s", name, s.Do, s.Command)
 			}
-			if strings.Contains(s.Do, "...") {
-				t.Errorf("on %s, a step has a gap: %s", name, s.Do)
+			checkAdvice(t, s)
+			checkAdvice(t, s.From(model.InstanceID(hosts()[0])))
+			if s.Command == "" && s.Kind == model.StepDecide { // as the step of a warning
+				checkAdvice(t, cfg.Advise(problem.ForDetails, s.Words, say.Command("quorumd status")))
 			}
 			if platform.HasOwner && ownersWork.MatchString(s.Command) {
 				t.Errorf("with an owner, a step has the command %s: %s", s.Command, s.Do)
@@ -112,5 +115,21 @@ func TestSecondLines(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func checkAdvice(t *testing.T, s model.NextStep) {
+	t.Helper()
+	short := s.Words.FitAdvice(model.AdviceLength)
+	if n := utf8.RuneCountInString(short); n > model.AdviceLength {
+		t.Errorf("a step has %d characters, want at most %d: %s", n, model.AdviceLength, short)
+	}
+	for _, words := range []string{s.Do, short, s.Words.FitAdvice(0)} {
+		if line := strings.TrimSuffix(words+": "+s.Command, ": "); !phrases.IsWhole(line) {
+			t.Errorf("a step has no whole sentence: %s", line)
+		}
+	}
+	if strings.HasSuffix(s.Do, " on "+hosts()[0]) && !strings.Contains(short, hosts()[0]) {
+		t.Errorf("a step does not say where its command runs: %s", short)
 	}
 }

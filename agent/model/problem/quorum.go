@@ -52,7 +52,7 @@ var (
 			onStatic(decide("Bring back the data of a lost node, or continue with the data that is left, with the steps in", explain+"QuorumLost")))
 	VotersLostData = situation("VotersLostData", "QuorumLost", majorityLost, "the data of {nodes} is lost, so too few voters are left for a quorum", QuorumLost.Step)
 	NeverHadLeader = situation("NeverHadLeader", "", majorityLost, "{text}",
-		decide("{This node} has never seen a leader. If no client has ever written to this group, terminate {this instance}, and start again (docs/production.md, If etcd does not form)", ""))
+		decide("{This node} has never seen a leader. If no client has ever written to this group, terminate {this instance}, and start again< (docs/production.md, If etcd does not form)>", ""))
 	LossHidden = situation("LossHidden", "QuorumLost", majorityLost, "too few voters are left for a quorum, and {this node}'s etcd does not show whether it has a leader",
 		decide("If etcd is down, continue with the data that is left. Run on {this node}", allow))
 
@@ -114,13 +114,13 @@ var (
 		decide("To use a backup instead, terminate {this instance}. To keep this data, follow the steps in", explain+"VolumeReplaced"))
 	OnlyLearner = AllVotersLost.or("all voters are terminated, and the learner on {this node} can lack most of the data",
 		decide(archive+"terminate {this instance}, then restore the backup on another node", ""))
-	RestoreFile  = decide(archive+"run 'quorumd restore FILE' with a snapshot, because backup.url is not set. If you do not need the data, run", discard)
+	RestoreFile  = decide(archive+"run 'quorumd restore FILE' with a snapshot<, because backup.url is not set>. If you do not need the data, run", discard)
 	AskHolder    = decide("To see how to continue with that data, run on {node}", status)
 	GiveUpHolder = decide("No new cluster starts next to that data. If nobody needs it, terminate {node}. To keep it, follow the steps in", explain+"ExistingData")
 )
 
 const (
-	archive      = "If {file}.archive or {file}/.archive on any node has newer data than your backup, restore it on that node. If not, "
+	archive      = "If any node has an archive< ({file}.archive or {file}/.archive)> that is newer than your backup, restore it there. If not, "
 	joinRestored = "quorumd restore --join"
 	atZero       = "the group was scaled to zero while etcd has no quorum, "
 )
@@ -139,7 +139,7 @@ var (
 		decide("To keep the cluster, set the desired capacity above 0. If the data is not needed, run 'quorumd accept-loss' on {node}", ""))
 
 	StaysAtZero = situation("StaysAtZero", "ScalingToZero", majorityLost, atZero+"but {node} stays, because {node2} possibly needs its member",
-		decide("To keep the cluster, start that member, or set the desired capacity above 0. If the data on {this node} is not needed, terminate {node} with '{command}'", ""))
+		decide("To keep the cluster, start that member, or set the desired capacity above 0. To give up the data< on {this node}>, run '{command}'", ""))
 	EndsWithoutQuorum = situation("EndsWithoutQuorum", "ScalingToZero", majorityLost, atZero+"so {this node}'s data is about to be lost",
 		decide("To keep the data on {this node}, set the desired capacity above 0. The agents then recover the cluster", ""))
 	UploadsAtZero  = EndsWithoutQuorum.or(atZero+"so {this node} uploads its data as a backup that may lack writes, and then ends", none)

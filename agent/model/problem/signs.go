@@ -51,7 +51,7 @@ var (
 
 	FilesDamaged = situation("FilesDamaged", "EtcdFailing", noStart, "etcd on {node} fails, because its files are damaged",
 		decide("Check the disk of {node}. Then archive the damaged files, and join again. Run on {node}", rejoin))
-	DamagedWithoutQuorum = FilesDamaged.or(FilesDamaged.Cause, stepsIn("Without a quorum, {node} cannot join again. "+giveUpFiles("{node}", UnknownFiles), "EtcdFailing").withOwner(ownerRestores))
+	DamagedWithoutQuorum = FilesDamaged.or(FilesDamaged.Cause, stepsIn("<Without a quorum, {node} cannot join again. >"+giveUpFiles("{node}", UnknownFiles), "EtcdFailing").withOwner(ownerRestores))
 
 	EtcdCannotStart = situation("EtcdCannotStart", "EtcdFailing", noStart, "etcd on {node} cannot start: {text}", none)
 )
@@ -59,7 +59,7 @@ var (
 // giveUpFiles is the advice for damaged files if there is no quorum, which quorumd rejoin would need. Without its
 // files, the voter counts as lost, and the advice leads to the data that is left.
 func giveUpFiles(node, files say.Phrase) say.Phrase {
-	return "If etcd's files on " + node + " are damaged, stop etcd, move " + files + " to a safe place, and run quorumd status again"
+	return "If etcd's files on " + node + " are damaged, stop etcd, and move " + files + " away< to a safe place. Then run quorumd status again>"
 }
 
 // Exits has the words for each model.ExitCause. Start is set for an exit that repeats at the next start, and has no
@@ -105,7 +105,7 @@ var (
 	PortBlocked = warning("PortBlocked", Lasting, badNetwork, "{text}", none).
 			explained("The peer port or the client port of a running etcd accepts no TCP connection from another node.", "Allow etcd's ports and that of the agents (2379, 2380 and 2382) between all nodes. `quorumd doctor` names the closed ones (docs/runbook.md, The network is faulty).")
 	PeerPortBlocked = situation("PeerPortBlocked", "PortBlocked", badNetwork, "the peer port of {node} does not accept connections[ from {node2}][, although its etcd runs]",
-		stepsIn("Allow etcd's peer port and the agents' port in each firewall between {node} and the other members, in both directions. The next restart or snapshot needs them", "PortBlocked"))
+		stepsIn("Allow etcd's peer port and the agents' port in each firewall between {node} and the other members, in both directions<. The next restart or snapshot needs them>", "PortBlocked"))
 	PeerPortsUnreached = PeerPortBlocked.or("{node} cannot connect to the peer ports of {nodes}[, although etcd runs there]", PeerPortBlocked.Step)
 	ClientPortBlocked  = situation("ClientPortBlocked", "PortBlocked", badNetwork, "etcd on {node} serves, but its client port does not respond to {node2}[, although the agents reach each other]",
 		stepsIn("Allow etcd's client port on {node} in the firewall", "PortBlocked"))
@@ -119,10 +119,10 @@ var (
 
 	// Each agent sees the same error, so these name no node.
 	UserMissing = warning("UserMissing", Lasting, noUser, "etcd's authentication is on, but the agent's user does not exist, or lacks the role root",
-		decide("With the password of etcd's root, run 'quorumd etcdctl --user root user add quorumd --no-password' and 'quorumd etcdctl --user root user grant-role quorumd root'. For a user with another name, see", explain+"UserMissing")).
-		explained("etcd's authentication is on, and etcd refuses the agent's requests. Clients still work, but the agent cannot check the members, change them, or make backups.", "With the password of etcd's root, run `quorumd etcdctl --user root user add quorumd` and `quorumd etcdctl --user root user grant-role quorumd root`. With TLS, the user is the common name of the agent's certificate, and needs no password. Otherwise set `etcd.username` and `etcd.password_file` in quorumd.yaml, and restart the agents (docs/runbook.md, etcd refuses the agent).")
+		decide("With etcd's root password, run 'quorumd etcdctl --user root user add quorumd --no-password' and 'quorumd etcdctl --user root user grant-role quorumd root'. For a user with another name, see", explain+"UserMissing")).
+		explained("etcd's authentication is on, and etcd refuses the agent's requests. Clients still work, but the agent cannot check the members, change them, or make backups.", "With etcd's root password, run `quorumd etcdctl --user root user add quorumd` and `quorumd etcdctl --user root user grant-role quorumd root`. With TLS, the user is the common name of the agent's certificate, and needs no password. Otherwise set `etcd.username` and `etcd.password_file` in quorumd.yaml, and restart the agents (docs/runbook.md, etcd refuses the agent).")
 	NoUserSet = UserMissing.or("etcd's authentication is on, but the agent has no user",
-		decide("With the password of etcd's root, run 'quorumd etcdctl --user root user add quorumd' and 'quorumd etcdctl --user root user grant-role quorumd root'. Then give the agents that password, with the steps in", explain+"UserMissing"))
+		decide("With etcd's root password, run 'quorumd etcdctl --user root user add quorumd' and 'quorumd etcdctl --user root user grant-role quorumd root'. Then give the agents its password, with the steps in", explain+"UserMissing"))
 )
 
 // The network is faulty, or etcd suffers for an unknown reason.

@@ -144,7 +144,7 @@ var (
 
 	UnhealthyInstancesKept = situation("UnhealthyInstancesKept", "QuorumLost", majorityLost, "the group reports {nodes} as unhealthy, but keeps unhealthy instances while etcd is down",
 		decide("Try to reboot {nodes}. If that does not help, give up that data, so that etcd can continue with the data that is left", given))
-	GiveUpLastData = decide("Try to reboot {nodes}. If that does not help, create a snapshot of each volume, because no other node is known to have data. Then give up that data", given)
+	GiveUpLastData = decide("Try to reboot {nodes}. If that does not help, create a snapshot of each volume<, because no other node is known to have data>. Then give up that data", given)
 
 	LockHeldLong = warning("LockHeldLong", 0, nothingReboots, "{node} has held the lock for {duration}[ ({reason}, {name})]", none).
 			explained("A node has held the lock for over 30 minutes.", "Run `quorumd status`, which names the node. Then run `quorumd status` on that node to see what it waits for.")
@@ -173,14 +173,14 @@ var (
 	CorrectURL = run("Correct the peer URL of {node}. Run as root on {this node}", given)
 
 	VotersDisconnected = warning("VotersDisconnected", Lasting, memberDown, "{text}", nextStepInStatus)
-	FindCut            = readError("The cause is unknown. Check the peer certificates of {node} and {node2}, and what lies between them", "etcd's error", "{node}")
-	OpenCut            = readError("Allow connections to etcd's peer port between {node} and {node2}", "the error", "{node}")
+	FindCut            = readError("The cause is unknown. Check the peer certificates of the nodes< {node} and {node2}>, and what lies between them", "etcd's error", "{node}")
+	OpenCut            = readError("Allow connections to etcd's peer port between the nodes< {node} and {node2}>", "the error", "{node}")
 	LinkAlsoFails      = situation("LinkAlsoFails", "", memberDown, "", none)
 
 	PeerProxy = warning("PeerProxy", 0, badNetwork, "etcd on {this node} does not reach all members, and "+Proxy, decide(exemptPeers, "")).
 			explained("etcd on this node does not reach another member, and a variable such as `HTTPS_PROXY` sends that connection to a proxy. The variable can come from etcd's unit, or from systemd's environment for all units. The agents use no proxy between the nodes, so they can still reach each other.", "Add the hosts or the network of all members to `NO_PROXY` in etcd's unit on each node. Then run `systemctl daemon-reload`, and restart etcd on one node at a time (docs/runbook.md, The network is faulty). If the members need the proxy, check that it allows their peer port.").
 			withOwner("Add the hosts or the network of all members to `NO_PROXY` in etcd's environment on each node: with kubeadm, `env` in `etcd.yaml`. Change one node at a time, because that restarts etcd. If the members need the proxy, check that it allows their peer port.")
-	BypassProxy = decide("On {this node}, "+Proxy+". "+exemptPeers+". For details, run", explain+"PeerProxy")
+	BypassProxy = decide("<On {this node}, "+Proxy+". >"+exemptPeers+". For details, run", explain+"PeerProxy")
 
 	nextStepInStatus = decide("For the next step, run", status)
 )

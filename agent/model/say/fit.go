@@ -79,16 +79,20 @@ func (l *layout) pointToOtherNodes(excess func() int) {
 // whether it does.
 func (l *layout) shorten(part int, excess func() int, kinds ...string) bool {
 	for i, p := range slices.Backward(l.pieces) {
-		if p.part != part || !slices.Contains(kinds, p.kind) {
-			continue
-		}
-		for _, form := range p.shortForms() {
-			if excess() > 0 && len(form) < len(l.pieces[i].words) {
-				l.pieces[i].words = form
-			}
+		if p.part == part && slices.Contains(kinds, p.kind) {
+			l.takeShortForm(i, excess)
 		}
 	}
 	return excess() <= 0
+}
+
+// takeShortForm gives a piece the best form with which the line fits, or else its shortest one.
+func (l *layout) takeShortForm(i int, excess func() int) {
+	for _, form := range l.pieces[i].shortForms() {
+		if excess() > 0 && len(form) < len(l.pieces[i].words) {
+			l.pieces[i].words = form
+		}
+	}
 }
 
 func (p piece) isOrLists(name string) bool {

@@ -162,3 +162,26 @@ func TestTreeOfAnotherAgent(t *testing.T) {
 		}
 	}
 }
+
+func TestFitAdvice(t *testing.T) {
+	first, second, third := Node("i-00319dd3b9680d28a"), Node("i-01a370885ca9b8600"), "i-01d4f13a4c76e2658"
+	check := Phrase("Check {node}<, which is old>< (see the manual)>. Run on {node}").With(first)
+	for _, c := range []struct {
+		text Text
+		room int
+		want string
+	}{
+		{check, 99, check.String()},
+		{check, 70, "Check i-00319dd3b9680d28a, which is old. Run on i-00319dd3b9680d28a"},
+		{check, 60, "Check i-00319dd3b9680d28a. Run on i-00319dd3b9680d28a"},
+		{check, 0, "Check i-00319dd3b9680d28a. Run on that node"},
+		{Phrase("Link {node} and {node2}. Run on {node}").With(first, second), 0, "Link i-00319dd3b9680d28a and i-01a370885ca9b8600. Run on i-00319dd3b9680d28a"},
+		{Phrase("Reboot {nodes}").With(Nodes([]string{third, third, third})), 50, "Reboot " + third + " and 2 other nodes"},
+		{Phrase("[{text}; then ]restart").With(Detail("set the key (on all nodes); read the log")), 0, "set the key (on all nodes); read the log; then restart"},
+		{Join(Detail("stop it"), Detail("move it")), 0, "stop it; move it"},
+	} {
+		if got := c.text.FitAdvice(c.room); got != c.want {
+			t.Errorf("%q in %d characters: got %q, want %q", c.text, c.room, got, c.want)
+		}
+	}
+}

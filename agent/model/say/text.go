@@ -21,6 +21,8 @@ import (
 //	{this node}  these words, or the node's name if another node shows the sentence
 //	[aside]      left out if one of its values is empty, or if the line is too long
 //	<opening>    left out before the asides are; an opening within another one is left out first of all
+//
+// Advice keeps its asides, and loses only openings. These can stand anywhere in it.
 type Phrase string
 
 // With returns the sentence with its values. It drops the values that the phrase does not take, so that they

@@ -42,7 +42,7 @@ func (a *Agent) Decide() model.Decision {
 }
 
 // Compare delivers a comparison at the current revision, with one letter for each voter. Equal letters are
-// equal hashes. "-" is a voter that does not respond, and "c" one with another compact revision.
+// equal hashes. "-" is a voter that does not respond, and "c" one with another compact revision. For further voters, the letters repeat.
 func (a *Agent) Compare(hashes string) model.Decision { return a.CompareSince(a.View.Now, hashes) }
 
 // CompareSince is like Compare, for a comparison that began earlier.
@@ -50,8 +50,9 @@ func (a *Agent) CompareSince(began time.Time, hashes string) model.Decision {
 	c := model.Comparison{Cluster: 9, Began: began, Ended: a.View.Comparison.Ended.Add(1), Index: 100, Revision: a.Revision}
 	c.Ended = model.LastOf(c.Ended, a.View.Now)
 	for i, id := range a.View.Members.Value.Voters() {
-		h := model.MemberHash{Member: id, First: a.Revision, Last: a.Revision, Hashed: true, Hash: uint32(hashes[i])}
-		switch hashes[i] {
+		letter := hashes[i%len(hashes)]
+		h := model.MemberHash{Member: id, First: a.Revision, Last: a.Revision, Hashed: true, Hash: uint32(letter)}
+		switch letter {
 		case '-':
 			h = model.MemberHash{Member: id, Err: "refused"}
 		case 'c':

@@ -1,6 +1,7 @@
 package look
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -88,9 +89,9 @@ var stateWords = map[string]string{
 	string(model.ClusterUnknown):  "UNKNOWN",
 }
 
-// printHeadline prints the state of the cluster in the first line, and what to do in the second line. It reports
-// whether the text was too long for the first line.
-func printHeadline(u *cli.UI, c peer.Cluster) (shortened bool) {
+// printHeadline prints the state of the cluster in the first line, and what to do in the second line. It returns
+// a further line with the whole text of each one that it has shortened.
+func printHeadline(u *cli.UI, c peer.Cluster) (whole string) {
 	word, style := stateWords[c.State], cli.Bold
 	if c.State != string(model.ClusterOK) {
 		style = cli.Red
@@ -101,16 +102,20 @@ func printHeadline(u *cli.UI, c peer.Cluster) (shortened bool) {
 	state := "etcd " + word
 	text := c.FirstLine(model.FirstLineLength - len(state+": "))
 	fmt.Fprintf(u.Out, "%s: %s\n", u.Paint(style, state), cli.Clean(text))
-	do := "nothing"
-	if c.Do != "" {
-		do = c.Do
+	if text != c.Text {
+		whole = "details: " + cli.Clean(c.Text) + "\n"
 	}
+	do, command := c.SecondLine(), ""
 	if c.Command != "" {
-		do += ": " + c.Command
+		command = ": " + c.Command
 	}
+	if do != c.Do {
+		whole += "advice: " + cli.Clean(c.Do+command) + "\n"
+	}
+	do = cmp.Or(do, "nothing") + command
 	if until := c.Advice.Until; !until.IsZero() {
 		do += " (at most until " + until.UTC().Format(time.TimeOnly) + " UTC, in " + cli.Seconds(max(0, time.Until(until)).Seconds()) + ")"
 	}
 	fmt.Fprintf(u.Out, "do: %s\n", cli.Clean(do))
-	return text != c.Text
+	return whole
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/api/peer"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/model/problem"
+	"github.com/quorumd/quorumd/agent/model/say"
 	"github.com/quorumd/quorumd/agent/status/manual"
 	"github.com/quorumd/quorumd/cmd/quorumd/cli"
 )
@@ -71,5 +73,23 @@ func TestLongCause(t *testing.T) {
 	}
 	if want := "\ndetails: " + c.Text + "\nrunbook: " + model.RunbookURL + "#a-member-is-down (NodeCannotUseData)\nmanual: quorumd docs runbook a-member-is-down\n"; !strings.Contains(rest, want) {
 		t.Errorf("got %q, want it to contain %q", rest, want)
+	}
+}
+
+// TestLongAdvice checks that a short second line keeps its command, and that the whole advice follows below the table.
+func TestLongAdvice(t *testing.T) {
+	const node = "etcd-payments-01.eu-central-1.prod.example.com"
+	c := peer.Cluster{State: "down", Text: "etcd keeps failing"}
+	c.SetStep(model.Config{EtcdUnit: "etcd.service"}.Advise(problem.FailsWithLastData.Step, say.File("/var/lib/etcd/member")).From(node))
+	var out strings.Builder
+	if err := printReport(&cli.UI{Out: &out}, Report{Cluster: c}, false); err != nil {
+		t.Fatal(err)
+	}
+	lines := strings.Split(out.String(), "\n")
+	if words, ends := strings.CutSuffix(lines[1], ": "+c.Command); !ends || len(words) > model.FirstLineLength || !strings.Contains(words, node) {
+		t.Errorf("the second line is too long, or lacks its node or its command: %s", lines[1])
+	}
+	if want := "advice: " + c.Do + ": " + c.Command; !slices.Contains(lines, want) {
+		t.Errorf("got %q, want the line %q", lines, want)
 	}
 }

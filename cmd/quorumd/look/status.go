@@ -47,8 +47,8 @@ func StatusCommand(a *cli.App) *cobra.Command {
   DOWN      etcd accepts no writes, or this node reaches no quorum
   UNKNOWN   the agent does not know the state
 
-The first line has at most 200 characters. If it is shortened, the line "details:" below the
-table has the whole text. The line "runbook:" links to the steps for this situation.
+If these lines are shortened, "details:" and "advice:" below the table have the whole texts.
+The line "runbook:" links to the steps for this situation.
 
 The table shows the newest observations of all agents. DOING is the reason why a node acts
 or waits. 'quorumd explain' describes each reason. AGE is the time since the member last

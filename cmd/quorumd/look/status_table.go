@@ -13,17 +13,17 @@ import (
 // printReport prints the state of the cluster, the nodes and all problems. If verbose is true, it also
 // prints everything that this node's agent observes and decides.
 func printReport(u *cli.UI, r Report, verbose bool) error {
-	shortened := printHeadline(u, r.Cluster)
+	whole := printHeadline(u, r.Cluster)
 	fmt.Fprintln(u.Out)
 	if r.agent != agentDecides {
-		printSituation(u, r.Cluster, shortened)
+		printSituation(u, r.Cluster, whole)
 		return nil
 	}
 	titles, rows := r.nodeTable()
 	if err := cli.Table(u.Out, titles, rows); err != nil {
 		return err
 	}
-	printSituation(u, r.Cluster, shortened)
+	printSituation(u, r.Cluster, whole)
 	printPending(u, r)
 	printNewestComparison(u, r.Self)
 	printCopies(u, copiesIn(r.Self))
@@ -52,11 +52,9 @@ func printReport(u *cli.UI, r Report, verbose bool) error {
 	return nil
 }
 
-// printSituation prints what the first line had no room for, and where to read more.
-func printSituation(u *cli.UI, c peer.Cluster, shortened bool) {
-	if shortened {
-		fmt.Fprintf(u.Out, "details: %s\n", cli.Clean(c.Text))
-	}
+// printSituation prints what the first two lines had no room for, and where to read more.
+func printSituation(u *cli.UI, c peer.Cluster, whole string) {
+	fmt.Fprint(u.Out, whole)
 	if c.Runbook != "" {
 		fmt.Fprintf(u.Out, "runbook: %s (%s)\n", cli.Clean(c.Runbook), cli.Clean(c.Situation))
 	}

@@ -120,7 +120,7 @@ func (f *Fleet) giveUpDamagedFiles(ctx context.Context) {
 	o.awaitOK(f.allHosts()...)
 }
 
-var giveUpFiles = regexp.MustCompile(`files on (\S+) are damaged, stop etcd, move .*member.* to a safe place`)
+var giveUpFiles = regexp.MustCompile(`files on (\S+) are damaged, stop etcd, and move .*member.* away`)
 
 func (f *Fleet) recoverAsAdvised(ctx context.Context) {
 	o, survivor := f.operator(ctx), f.Host(f.Leader(ctx))

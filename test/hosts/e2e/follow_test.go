@@ -91,7 +91,7 @@ func (o operator) awaitAdvice(reader *systemdlab.Host, kind model.CommandKind, p
 		switch isElsewhere := node != "" && node != reader.Spec.Hostname; {
 		case err != nil:
 			return err
-		case c.Do != m[1] || c.Command != command:
+		case c.SecondLine() != m[1] || c.Command != command:
 			return fmt.Errorf("the JSON has the advice %q with the command %q", c.Do, c.Command)
 		case c.Advice.Kind != model.StepRun.String() && c.Advice.Kind != model.StepDecide.String():
 			return fmt.Errorf("the JSON has a command in advice of the kind %q", c.Advice.Kind)

@@ -28,5 +28,9 @@ func closeGateway(p *know.Pass) model.NextStep {
 	case len(p.View.Change.Value.Pending) == 0: // new content of a file is no pending change
 		step = problem.CloseOnThisNode
 	}
-	return p.Config.Advise(step, say.Detail(p.View.Gateway.Value.Setup))
+	setup := say.Detail(p.View.Gateway.Value.Setup)
+	if !setup.IsEmpty() {
+		setup = problem.Prepare.With(setup)
+	}
+	return p.Config.Advise(step, setup)
 }

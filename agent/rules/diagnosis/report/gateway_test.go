@@ -25,7 +25,7 @@ func TestGatewayWarning(t *testing.T) {
 		"one voter": {open, func(_ *model.Config, v *model.View) { v.Members.Value.Members = v.Members.Value.Members[:1] },
 			"a cluster of this size: systemctl restart etcd-member"},
 		"an owner": {model.Gateway{State: model.GatewayNoCertificate, Setup: "add flags"}, func(c *model.Config, _ *model.View) { c.Platform = model.StaticWithOwner() },
-			"add flags; then let etcd's owner restart one member at a time, with the steps in: quorumd explain EtcdHasOwner"},
+			"prepare etcd's next start: add flags; then let etcd's owner restart one member at a time, with the steps in: quorumd explain EtcdHasOwner"},
 		"untried": {model.Gateway{State: model.GatewayUntried, Cause: "bad certificate"}, nil, "bad certificate; correct that, and to try again at once, run: systemctl restart quorumd"},
 	} {
 		cfg, v, got := model.DefaultConfig(), rulestest.Steady(), ""

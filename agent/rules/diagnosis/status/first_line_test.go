@@ -14,6 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent/rules"
 	"github.com/quorumd/quorumd/agent/rules/know"
 	"github.com/quorumd/quorumd/agent/rules/rulestest"
+	"github.com/quorumd/quorumd/test/kit/phrases"
 )
 
 // room is what the longest state leaves of the first line.
@@ -65,6 +66,28 @@ func TestFirstLineOfEachSituation(t *testing.T) {
 	}
 }
 
+// TestBothLinesOfEachSituation arranges each situation among three and seven voters, with the names of instances and of hosts.
+func TestBothLinesOfEachSituation(t *testing.T) {
+	for name, c := range situationCases {
+		for _, steps := range [][]func(*rulestest.Scene){{c.arrange}, {sevenVoters, c.arrange}, {sevenVoters, c.arrange, likeThird}} {
+			s := rulestest.NewScene(rulestest.Steady())
+			for _, step := range steps {
+				step(s)
+			}
+			_, d := rules.Next(s.Config, s.State, s.View)
+			for _, length := range []int{19, 46} {
+				for _, shown := range []model.Opinion{d.Summary.Opinion(), {Words: d.Summary.Line().From("i-1"), Step: d.Summary.From("i-1")}} {
+					first, do := renamed(shown.Words, length).Fit(room), renamed(shown.Step.Words, length).FitAdvice(model.AdviceLength)
+					second := strings.TrimSuffix(do+": "+shown.Step.Command, ": ")
+					if !phrases.IsWhole(first) || !phrases.IsWhole(second) || utf8.RuneCountInString(do) > model.AdviceLength {
+						t.Errorf("%s with names of %d characters has a line that is cut or too long:\n%s\n%s", name, length, first, second)
+					}
+				}
+			}
+		}
+	}
+}
+
 func hasDetail(t say.Tree) bool {
 	return t.Kind == "detail" || slices.ContainsFunc(t.Values, hasDetail)
 }
@@ -80,6 +103,20 @@ func sevenVoters(s *rulestest.Scene) {
 		v.Peers[id] = model.Observed(model.Peer{Instance: id, PeerURL: url, HasData: true, Member: n, Cluster: 9}, v.Now)
 	}
 	v.Group.Value.Desired = 7
+}
+
+// likeThird gives the voters of sevenVoters the troubles of i-3.
+func likeThird(s *rulestest.Scene) {
+	v := &s.View
+	for _, m := range v.Members.Value.Members {
+		if id := model.InstanceID(m.Name); m.ID > 3 {
+			health, peer := v.Health[3], v.Peers["i-3"]
+			health.Value.Member, peer.Value.Member, peer.Value.Instance, peer.Value.PeerURL = m.ID, m.ID, id, m.PeerURLs[0]
+			if v.Health[m.ID], v.Peers[id] = health, peer; s.State.Terminated["i-3"] {
+				s.State.Terminated[id] = true
+			}
+		}
+	}
 }
 
 // changeOthers changes the reports of all other agents.

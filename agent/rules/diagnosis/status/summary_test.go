@@ -124,7 +124,7 @@ func TestSummary(t *testing.T) {
 			v.Members.Value.Members[0].Learner, v.LocalEtcd.Value.Learner = true, true
 		}), model.State{KnowState: model.KnowState{Terminated: map[model.InstanceID]bool{"i-2": true}}}, model.Summary{State: model.ClusterDown, Voters: 1, Reason: model.QuorumLost,
 			Cause:    "all voters are terminated, and the learner on this node can lack most of the data",
-			NextStep: model.Decide("If /var/lib/etcd.archive or /var/lib/etcd/.archive on any node has newer data than your backup, restore it on that node. If not, terminate this instance, then restore the backup on another node", model.Command{}).On("i-1")}},
+			NextStep: model.Decide("If any node has an archive (/var/lib/etcd.archive or /var/lib/etcd/.archive) that is newer than your backup, restore it there. If not, terminate this instance, then restore the backup on another node", model.Command{}).On("i-1")}},
 		{"two machines do not respond", rulestest.StuckView(know.Leaderless, know.NoReport, know.NoReport), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, MayBeCutOff: true, Reason: model.AgentsUnreachable,
 			Cause: "no report from i-2, i-3", NextStep: model.Decide("Check the other machines and the network", explain(model.AgentsUnreachable))}},
 		{"no member has a leader", rulestest.StuckView(know.Leaderless, know.Leaderless, know.Leaderless), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.NoLeader,

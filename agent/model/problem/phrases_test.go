@@ -1,3 +1,0 @@
-package problem_test
-
-import _ "github.com/quorumd/quorumd/test/kit/phrases"
