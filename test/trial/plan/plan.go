@@ -12,6 +12,8 @@ import (
 const (
 	// Prefix begins the name of each trial.
 	Prefix = "quorumd-trial-"
+	// ClientSuffix follows the trial's name in the tag Name of the client's instance.
+	ClientSuffix = "-client"
 	// Size is the number of members. The mission adds at most one instance, and the client has another one.
 	Size = 3
 )
@@ -99,4 +101,6 @@ type Record struct {
 	Evidence []Evidence
 	// Left has the resources that still exist.
 	Left []string
+	// Ended is false while further steps follow.
+	Ended bool
 }

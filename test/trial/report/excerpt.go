@@ -22,6 +22,8 @@ var secretPatterns = []*regexp.Regexp{
 	regexp.MustCompile(`()\bA(?:KIA|SIA|ROA|IDA|IPA)[0-9A-Z]{16,}`),
 	regexp.MustCompile(`(?i)((?:secret_?access_?key|session_?token|security-token|signature|password|authorization failure message)\\?"?\s?[:=]\s?\\?"?)[\w/+=%-]{8,}`),
 	regexp.MustCompile(`(://)[^/\s:@]+:[^/\s@]+@`),
+	// The name of a user or a session is often an address for mail.
+	regexp.MustCompile(`(:(?:assumed-role/[^/\s]+|user)/)[^\s"]*@[^\s"]+`),
 	regexp.MustCompile(`(\b|%3A)\d{12}\b`),
 }
 

@@ -3,173 +3,75 @@
 package report
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
+	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"github.com/quorumd/quorumd/test/trial/plan"
 )
 
-type verdict string
-
-const (
-	running     verdict = "has not ended"
-	passed      verdict = "passed"
-	failed      verdict = "FAILED"
-	interrupted verdict = "interrupted"
-	skipped     verdict = "skipped"
-)
-
-type step struct {
-	name    string
-	verdict verdict
-	began   time.Time
-	took    time.Duration
-	// why is the error, or the reason for skipping the step.
-	why string
-}
-
-type section struct{ title, text string }
-
-// Report is safe for concurrent use. It saves each change, so that a killed trial leaves a file, too.
-type Report struct {
-	path   string
-	screen io.Writer
-
-	mu       sync.Mutex
-	facts    []section
-	steps    []*step
-	evidence []section
-	secrets  []string
-	closed   bool
-	// unsaved is the result of the last attempt to write the file.
-	unsaved error
-}
-
-// New returns an empty report, which prints a line for each step to the screen.
-func New(path string, screen io.Writer) *Report { return &Report{path: path, screen: screen} }
-
-// Fact adds a version or a setting.
-func (r *Report) Fact(name, value string) {
-	r.change(func() { r.facts = append(r.facts, section{name, strings.Join(strings.Fields(value), " ")}) })
-}
-
-// Hide keeps texts out of the file, in addition to those that look like a secret.
-func (r *Report) Hide(secrets ...string) {
-	r.change(func() {
-		r.secrets = slices.DeleteFunc(append(r.secrets, secrets...), func(s string) bool { return s == "" })
-		// A long secret can contain a short one.
-		slices.SortFunc(r.secrets, func(a, b string) int { return len(b) - len(a) })
-	})
-}
-
-// Step runs a step, records its result, and returns its error.
-func (r *Report) Step(name string, run func() error) error {
-	s := &step{name: name, verdict: running, began: time.Now()}
-	r.change(func() {
-		r.steps = append(r.steps, s)
-		fmt.Fprintf(r.screen, "%s ...\n", name)
-	})
-	err := run()
-	r.change(func() {
-		s.verdict, s.took = passed, time.Since(s.began).Round(time.Second)
-		if err != nil {
-			s.verdict, s.why = failed, excerpt(err.Error())
+// Write writes the record as Markdown, with the most important parts first.
+func Write(w io.Writer, r plan.Record) error {
+	var b strings.Builder
+	network := "its own VPC"
+	if r.Spec.VPC != "" {
+		network = "a given VPC"
+	}
+	fmt.Fprintf(&b, "# Trial of quorumd\n\n**%s**\n\n* trial: %s, with %s and %s, in %s in %s\n",
+		summary(r), r.Spec.Name, r.Spec.Format, r.Spec.System, network, r.Spec.AWS.Region)
+	for _, name := range slices.Sorted(maps.Keys(r.Versions)) {
+		fmt.Fprintf(&b, "* %s: %s\n", name, oneLine(r.Versions[name]))
+	}
+	b.WriteString("\n| step | began (UTC) | duration | verdict | detail |\n|---|---|--:|---|---|\n")
+	var sections []plan.Evidence
+	for _, s := range r.Steps {
+		began, detail := "", oneLine(s.Detail)
+		if !s.Began.IsZero() {
+			began = s.Began.UTC().Format(time.DateTime)
 		}
-		if errors.Is(err, context.Canceled) {
-			s.verdict = interrupted
+		if s.Verdict == plan.Failed || s.Verdict == plan.Interrupted {
+			sections, detail = append(sections, plan.Evidence{Title: fmt.Sprintf("Error of the step %q", s.Name), Text: s.Detail}), "see below"
 		}
-		fmt.Fprintf(r.screen, "%s: %s after %s\n", name, s.verdict, s.took)
-		if err != nil {
-			fmt.Fprintln(r.screen, err)
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", s.Name, began, s.Took.Round(time.Second), s.Verdict, detail)
+	}
+	if len(r.Left) > 0 {
+		sections = append(sections, plan.Evidence{Title: "Left in the account", Text: strings.Join(r.Left, "\n")})
+	}
+	for _, s := range slices.Concat(sections, r.Evidence) {
+		fmt.Fprintf(&b, "\n## %s\n\n````\n%s\n````\n", s.Title, excerpt(s.Text))
+	}
+	text := mask(b.String())
+	for _, private := range []string{r.Account, r.Spec.Dir} { // a directory often has the user's name
+		if len(private) > 1 {
+			text = strings.ReplaceAll(text, private, hidden)
 		}
-	})
+	}
+	_, err := io.WriteString(w, text)
 	return err
 }
 
-// Skip records that a step cannot run.
-func (r *Report) Skip(name, why string) {
-	r.change(func() {
-		r.steps = append(r.steps, &step{name: name, verdict: skipped, began: time.Now(), why: why})
-		fmt.Fprintf(r.screen, "%s: %s: %s\n", name, skipped, why)
-	})
-}
+func oneLine(text string) string { return strings.Join(strings.Fields(mask(text)), " ") }
 
-// Attach adds evidence, such as a journal. Of a long text, it keeps the end and the lines that look like a problem.
-func (r *Report) Attach(title, text string) {
-	title = fmt.Sprintf("%s (read at %s)", title, time.Now().UTC().Format(time.TimeOnly))
-	r.change(func() { r.evidence = append(r.evidence, section{title, excerpt(text)}) })
-}
-
-// Close writes the verdict. It returns an error unless the trial has passed and the file is complete.
-func (r *Report) Close() (err error) {
-	r.change(func() { r.closed = true })
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if s := r.firstProblem(); s != nil {
-		err = fmt.Errorf("the step %q has not passed", s.name)
-	}
-	return errors.Join(err, r.unsaved)
-}
-
-func (r *Report) change(apply func()) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	apply()
-	text := r.text()
-	for _, secret := range r.secrets {
-		text = strings.ReplaceAll(text, secret, hidden)
-	}
-	if r.unsaved = os.WriteFile(r.path+".new", []byte(mask(text)), 0o644); r.unsaved == nil {
-		r.unsaved = os.Rename(r.path+".new", r.path)
-	}
-}
-
-func (r *Report) firstProblem() *step {
-	for _, s := range r.steps {
-		if s.verdict != passed && s.verdict != skipped {
-			return s
+func summary(r plan.Record) string {
+	omitted := 0
+	for _, s := range r.Steps {
+		switch s.Verdict {
+		case plan.Failed:
+			return fmt.Sprintf("The trial has FAILED in the step %q.", s.Name)
+		case plan.Interrupted:
+			return fmt.Sprintf("The trial was interrupted in the step %q.", s.Name)
+		case plan.NotRun:
+			omitted++
 		}
 	}
-	return nil
-}
-
-func (r *Report) summary() string {
-	switch s := r.firstProblem(); {
-	case s != nil && s.verdict == failed:
-		return fmt.Sprintf("The trial has FAILED in the step %q.", s.name)
-	case s != nil && s.verdict == interrupted:
-		return fmt.Sprintf("The trial was interrupted in the step %q.", s.name)
-	case s != nil || !r.closed:
+	switch {
+	case !r.Ended:
 		return "The trial still runs, or was killed."
+	case omitted > 0:
+		return fmt.Sprintf("The trial has passed, but has run only %d of its %d steps.", len(r.Steps)-omitted, len(r.Steps))
 	}
 	return "The trial has passed."
-}
-
-// text returns the report as Markdown, with the most important parts first.
-func (r *Report) text() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "# Trial of quorumd\n\n**%s**\n\n", r.summary())
-	for _, f := range r.facts {
-		fmt.Fprintf(&b, "* %s: %s\n", f.title, f.text)
-	}
-	b.WriteString("\n| step | began (UTC) | duration | verdict |\n|---|---|--:|---|\n")
-	var errs []section
-	for _, s := range r.steps {
-		result := string(s.verdict)
-		if s.verdict == skipped {
-			result += ": " + s.why
-		} else if s.why != "" {
-			errs = append(errs, section{fmt.Sprintf("Error of the step %q", s.name), s.why})
-		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", s.name, s.began.UTC().Format(time.DateTime), s.took, result)
-	}
-	for _, s := range slices.Concat(errs, r.evidence) {
-		fmt.Fprintf(&b, "\n## %s\n\n````\n%s\n````\n", s.title, s.text)
-	}
-	return b.String()
 }

@@ -1,25 +1,21 @@
 package report
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/test/trial/plan"
 )
 
-func start(t *testing.T) (r *Report, read func() string) {
-	path := filepath.Join(t.TempDir(), "report.md")
-	return New(path, io.Discard), func() string {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
+func written(t *testing.T, r plan.Record) string {
+	t.Helper()
+	var b strings.Builder
+	if err := Write(&b, r); err != nil {
+		t.Fatal(err)
 	}
+	return b.String()
 }
 
 func checkHas(t *testing.T, text string, parts ...string) {
@@ -32,35 +28,17 @@ func checkHas(t *testing.T, text string, parts ...string) {
 }
 
 func TestVerdicts(t *testing.T) {
-	for want, result := range map[string]error{
-		"The trial has passed.":              nil,
-		`has FAILED in the step "grow"`:      fmt.Errorf("wait: %w", context.DeadlineExceeded),
-		`was interrupted in the step "grow"`: fmt.Errorf("wait: %w", context.Canceled),
+	for verdict, want := range map[plan.Verdict]string{
+		plan.Passed:      "The trial has passed.",
+		plan.NotRun:      "has run only 1 of its 2 steps",
+		plan.Failed:      `has FAILED in the step "grow"`,
+		plan.Interrupted: `was interrupted in the step "grow"`,
 	} {
-		r, read := start(t)
-		r.Fact("quorumd", "v1.2.3\n")
-		r.Skip("login", "no agent")
-		err := r.Step("grow", func() error {
-			checkHas(t, read(), "was killed", "| has not ended |")
-			return result
-		})
-		if !errors.Is(err, result) || r.Step("clean", func() error { return nil }) != nil {
-			t.Errorf("a step returns %v, want %v", err, result)
-		}
-		if err := r.Close(); (err == nil) != (result == nil) {
-			t.Errorf("Close returns %v after %v", err, result)
-		}
-		checkHas(t, read(), want, "* quorumd: v1.2.3\n", "skipped: no agent", "| 0s | passed |")
-		if result != nil {
-			checkHas(t, read(), result.Error())
-		}
+		checkHas(t, written(t, plan.Record{Ended: true, Versions: map[string]string{"quorumd": "v1.2.3\n"}, Left: []string{"VPC vpc-1"},
+			Steps: []plan.Step{{Name: "grow", Verdict: verdict, Detail: "3 of 4 voters"}, {Name: "delete", Verdict: plan.Passed, Took: 61200 * time.Millisecond}}}),
+			want, "* quorumd: v1.2.3\n", "3 of 4 voters", "| 1m1s | passed |", "VPC vpc-1")
 	}
-}
-
-func TestUnwritable(t *testing.T) {
-	if err := New(filepath.Join(t.TempDir(), "missing", "report.md"), io.Discard).Close(); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("got %v, want the error of the file", err)
-	}
+	checkHas(t, written(t, plan.Record{Steps: []plan.Step{{Name: "grow", Verdict: plan.Passed}}}), "was killed")
 }
 
 func TestSecrets(t *testing.T) {
@@ -76,14 +54,13 @@ func TestSecrets(t *testing.T) {
 		"proxy http://me:open-sesame@proxy:3128":                                      "sesame",
 		"a: -----BEGIN EC PRIVATE KEY-----\na: MHcC\na: -----END EC PRIVATE KEY-----": "MHcC",
 		"-----BEGIN PRIVATE KEY-----" + strings.Repeat("\nMHcC", 500):                 "MHcC",
-		"User: role/jo@example.com is not authorized":                                 "jo@example.com",
+		"bucket_999988887777x":                                                        "999988887777",
+		"open /home/jo/trial/etcd":                                                    "/jo",
+		"sts::1:assumed-role/admin/jo@example.com is not authorized":                  "jo@example.com",
 	} {
-		r, read := start(t)
-		r.Fact("fact", text)
-		_ = r.Step("step", func() error { return errors.New(text) })
-		r.Attach("journal", text)
-		r.Hide("", "jo", "role/jo@example.com")
-		if got := read(); strings.Contains(got, secret) || strings.Contains(got, "example.com") || !strings.Contains(got, hidden) {
+		got := written(t, plan.Record{Spec: plan.Spec{Dir: "/home/jo/trial"}, Account: "999988887777", Versions: map[string]string{"a": text}, Left: []string{text},
+			Steps: []plan.Step{{Verdict: plan.Passed, Detail: text}, {Verdict: plan.Failed, Detail: text}}, Evidence: []plan.Evidence{{Text: text}}})
+		if strings.Contains(got, secret) || strings.Count(got, hidden) != 5 {
 			t.Errorf("the report shows %q:\n%s", secret, got)
 		}
 	}
@@ -97,10 +74,9 @@ func TestLongEvidenceKeepsTheCause(t *testing.T) {
 			journal.WriteString("AccessDenied: ec2:AttachVolume on vol-0123456789abcdef0\n")
 		}
 	}
-	r, read := start(t)
-	r.Attach("journal", journal.String())
-	checkHas(t, read(), "\n0 retry failed\nAccessDenied: ec2:AttachVolume on vol-0123456789abcdef0\n", "4999 retry failed\n")
-	if size := len(read()); size > 5000 {
+	got := written(t, plan.Record{Evidence: []plan.Evidence{{Title: "journal", Text: journal.String()}}})
+	checkHas(t, got, "\n0 retry failed\nAccessDenied: ec2:AttachVolume on vol-0123456789abcdef0\n", "4999 retry failed\n")
+	if size := len(got); size > 5000 {
 		t.Errorf("the report has %d bytes", size)
 	}
 }

@@ -1,0 +1,172 @@
+package account
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
+	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
+
+	"github.com/quorumd/quorumd/test/trial/plan"
+)
+
+const (
+	// mostInstances are the members, one more node, and the client.
+	mostInstances = plan.Size + 2
+	quotaCode     = "L-1216C47A"
+	// These are list prices in us-east-1. An instance also has disks and a public address.
+	dollarsPerVCPUHour, dollarsPerInstanceHour = 0.058, 0.013
+)
+
+// standardTypes matches the types that count against the quota.
+var standardTypes = regexp.MustCompile(`^(?:[acdhmrtz]|i[ms]?)\d`)
+
+// Check implements [plan.Account].
+func (a *Account) Check(ctx context.Context) (offer plan.Offer, err error) {
+	if err := a.identify(ctx); err != nil {
+		return offer, err
+	}
+	offer = plan.Offer{Account: a.caller.AccountID, Versions: map[string]string{}}
+	programs := []string{"aws"}
+	if a.usesTerraform() {
+		programs = append(programs, "terraform")
+	}
+	for _, program := range programs {
+		version, err := a.output(ctx, program, "--version")
+		if err != nil {
+			return offer, fmt.Errorf("the deployment needs the program %s: %w", program, err)
+		}
+		offer.Versions[program], _, _ = strings.Cut(version, "\n")
+	}
+	free, err := a.freeVCPUs(ctx)
+	offer.Versions["free vCPUs"] = strconv.Itoa(free)
+	if err != nil { // as in init, the launch then shows whether the quota suffices
+		free, offer.Versions["free vCPUs"] = math.MaxInt, "unknown: "+err.Error()
+	}
+	vCPUs, err := a.chooseType(ctx, free)
+	if err != nil {
+		return offer, err
+	}
+	offer.Versions["instance type"] = a.spec.InstanceType
+	offer.DollarsPerHour = mostInstances * (float64(vCPUs)*dollarsPerVCPUHour + dollarsPerInstanceHour)
+	offer.Creates = []string{
+		fmt.Sprintf("at most %d instances of the type %s at a time, with their volumes", mostInstances, a.spec.InstanceType),
+		"an Auto Scaling group, its launch template, a key pair, and five security groups",
+		"two roles, two buckets, a private zone, and SSM parameters below /quorumd/" + a.spec.Name,
+		"a KMS key, which AWS deletes only seven days after the trial, at no charge",
+	}
+	if a.spec.VPC == "" {
+		offer.Creates = append(offer.Creates, "a VPC with three public subnets, in which no port is open to the internet")
+	}
+	return offer, nil
+}
+
+// freeVCPUs returns how much of the quota for standard On-Demand instances is not in use.
+func (a *Account) freeVCPUs(ctx context.Context) (int, error) {
+	words, err := a.cli(ctx, "service-quotas", "get-service-quota", "--service-code", "ec2", "--quota-code", quotaCode, "--query", "Quota.Value")
+	if err != nil {
+		return 0, err
+	}
+	quota, err := strconv.ParseFloat(strings.Join(words, ""), 64)
+	if err != nil {
+		return 0, err
+	}
+	running, err := a.instances(ctx, filter("instance-state-name", "pending", "running"))
+	free := int(quota)
+	for _, i := range running {
+		if i.InstanceLifecycle == "" && i.CpuOptions != nil && standardTypes.MatchString(string(i.InstanceType)) {
+			free -= int(aws.ToInt32(i.CpuOptions.CoreCount) * aws.ToInt32(i.CpuOptions.ThreadsPerCore))
+		}
+	}
+	return free, err
+}
+
+func (a *Account) instances(ctx context.Context, filters []ec2types.Filter) (all []ec2types.Instance, err error) {
+	for pages := ec2.NewDescribeInstancesPaginator(a.ec2, &ec2.DescribeInstancesInput{Filters: filters}); pages.HasMorePages(); {
+		page, err := pages.NextPage(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range page.Reservations {
+			all = append(all, r.Instances...)
+		}
+	}
+	return all, nil
+}
+
+// chooseType prefers the default of init. The other type fits into the quota of a new account.
+func (a *Account) chooseType(ctx context.Context, free int) (vCPUs int, err error) {
+	candidates := []string{"m7i.large", "m7a.medium"}
+	if a.spec.InstanceType != "" {
+		candidates = []string{a.spec.InstanceType}
+	}
+	var obstacles []error
+	for _, name := range candidates {
+		if vCPUs, err = a.checkType(ctx, name, free); err == nil {
+			a.spec.InstanceType = name
+			return vCPUs, nil
+		}
+		obstacles = append(obstacles, fmt.Errorf("%s: %w", name, err))
+	}
+	return 0, fmt.Errorf("choose another instance type or region:\n%w", errors.Join(obstacles...))
+}
+
+func (a *Account) checkType(ctx context.Context, name string, free int) (vCPUs int, err error) {
+	out, err := a.ec2.DescribeInstanceTypes(ctx, &ec2.DescribeInstanceTypesInput{InstanceTypes: []ec2types.InstanceType{ec2types.InstanceType(name)}})
+	if err != nil {
+		return 0, err
+	}
+	if len(out.InstanceTypes) != 1 || !slices.Contains(out.InstanceTypes[0].ProcessorInfo.SupportedArchitectures, ec2types.ArchitectureTypeX8664) {
+		return 0, errors.New("the trial needs a type for x86_64")
+	}
+	vCPUs = int(aws.ToInt32(out.InstanceTypes[0].VCpuInfo.DefaultVCpus))
+	if standardTypes.MatchString(name) && mostInstances*vCPUs > free {
+		return 0, fmt.Errorf("%d instances need %d vCPUs, but the quota %s of EC2 has only %d left", mostInstances, mostInstances*vCPUs, quotaCode, free)
+	}
+	return vCPUs, a.chooseZones(ctx, name)
+}
+
+// chooseZones checks that the type is offered in the zones of the given subnets, or finds three zones for new ones.
+func (a *Account) chooseZones(ctx context.Context, instanceType string) error {
+	var offered []string
+	for pages := ec2.NewDescribeInstanceTypeOfferingsPaginator(a.ec2, &ec2.DescribeInstanceTypeOfferingsInput{
+		LocationType: ec2types.LocationTypeAvailabilityZone, Filters: filter("instance-type", instanceType)}); pages.HasMorePages(); {
+		page, err := pages.NextPage(ctx)
+		if err != nil {
+			return err
+		}
+		for _, o := range page.InstanceTypeOfferings {
+			// A Local Zone has a longer name.
+			if zone := aws.ToString(o.Location); len(zone) == len(a.spec.AWS.Region)+1 {
+				offered = append(offered, zone)
+			}
+		}
+	}
+	if slices.Sort(offered); len(offered) < plan.Size {
+		return fmt.Errorf("only %d zones of %s offer it, but etcd needs %d", len(offered), a.spec.AWS.Region, plan.Size)
+	}
+	if a.spec.VPC == "" {
+		a.zones = offered[:plan.Size]
+		return nil
+	}
+	out, err := a.ec2.DescribeSubnets(ctx, &ec2.DescribeSubnetsInput{SubnetIds: a.spec.Subnets})
+	if err != nil {
+		return err
+	}
+	for _, s := range out.Subnets {
+		if aws.ToString(s.VpcId) != a.spec.VPC {
+			return fmt.Errorf("%s does not belong to %s", aws.ToString(s.SubnetId), a.spec.VPC)
+		}
+		if zone := aws.ToString(s.AvailabilityZone); !slices.Contains(offered, zone) {
+			return fmt.Errorf("%s is in %s, which does not offer it", aws.ToString(s.SubnetId), zone)
+		}
+	}
+	return nil
+}
