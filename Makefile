@@ -2,6 +2,7 @@
 #
 #   make build           build bin/quorumd
 #   make demo            run a three-node cluster in an emulated Auto Scaling group, without root
+#   make aws-trial       try a cluster in your AWS account, delete it, and write a report; it asks first
 #   make test            run each package and each scenario of the simulator once, and a few tests with a real etcd
 #   make test-all        add the repeats, the searches, the tests of scale, and all tests with a real etcd
 #   make ci              run the gate: the tests that every change must pass, as root
@@ -54,7 +55,7 @@ arch_of   = $(word 2,$(subst -, ,$(1)))
 build_for = GOOS=$(call os_of,$(1)) GOARCH=$(call arch_of,$(1)) $(GO) build -ldflags '$(LDFLAGS)' -o $@ ./cmd/quorumd
 
 not_linux := $(filter-out linux,$(call os_of,$(COMPUTER)))
-refused   := $(if $(not_linux),$(filter-out all build bin/% clean fmt macos-check,$(MAKECMDGOALS)))
+refused   := $(if $(not_linux),$(filter-out all build bin/% clean fmt macos-check aws-trial aws-trial-delete,$(MAKECMDGOALS)))
 ifneq ($(refused),)
 $(error make $(refused) needs Linux: run it in a virtual machine. To create a cluster from this computer, run make build)
 endif
@@ -95,6 +96,18 @@ demo: demo-programs
 .PHONY: try
 try: demo-programs
 	bin/quorumd-demo try --quorumd bin/quorumd .cache/try
+
+# Creates resources that cost money (test/trial). FLAGS=--help lists the choices. exec lets make wait for the
+# deletion after Ctrl-C. make aws-trial-delete NAME=... cleans up after a trial that was killed.
+.PHONY: aws-trial aws-trial-delete
+aws-trial: bin/quorumd bin/quorumd-linux-amd64 bin/trial-client bin/aws-trial
+	@exec bin/aws-trial $(FLAGS)
+aws-trial-delete: bin/aws-trial
+	@exec bin/aws-trial --delete '$(NAME)' $(FLAGS)
+bin/aws-trial: always
+	$(GO) build -ldflags '-s -w' -o $@ ./test/trial/aws-trial
+bin/trial-client: always
+	GOOS=linux GOARCH=amd64 $(GO) build -ldflags '-s -w' -o $@ ./test/trial/client
 
 # Runs the tests of all packages. The target vet runs go vet, so -vet=off skips it here. The tests in
 # ELSEWHERE need programs of other projects, and run in emulator-check and cloud-config-check.

@@ -27,6 +27,7 @@ REPORT  ?= bin/faults.md
 
 # Compiles for macOS. No test runs there.
 macos-check: bin/quorumd-darwin-amd64 bin/quorumd-darwin-arm64
+	GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./test/trial/aws-trial
 
 # Runs the agent for arm64 in an emulator, through a join, a backup and a leave.
 arm64-check: bin/quorumd-linux-arm64 etcd
@@ -131,7 +132,7 @@ systems-check: etcds
 	@test/world/iam/prepare.sh || test $$? = 3
 	@test/deploy/ignition/build.sh >/dev/null
 	@test/deploy/ignition/butane.sh >/dev/null
-	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 120m -v $(or $(only),-run '^TestSystems') ./test/hosts/e2e $(FLAGS)
+	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 180m -v $(or $(only),-run '^TestSystems') ./test/hosts/e2e $(FLAGS)
 
 # Runs real clients with the settings of docs/clients.md. STAGES selects some of the changes of the
 # cluster. For example: make clients STAGES=recovery,reboots

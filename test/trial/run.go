@@ -49,6 +49,7 @@ func (t *trial) run(ctx context.Context) int {
 	defer cancel()
 	t.live(limited, ctx)
 	t.deleteAll(ctx)
+	t.record.Ended = true
 	path, err := t.save()
 	if err != nil {
 		t.printf("Cannot write the report: %v\n", err)
@@ -152,17 +153,17 @@ func (t *trial) gather(user context.Context, failed plan.Step) {
 	}
 	ctx, cancel := context.WithTimeout(user, evidenceWithin)
 	defer cancel()
-	t.addEvidence(failed, slices.Concat(report.Gather(ctx, t.spec.AWS, t.spec.Name, instances), nodes))
+	t.addEvidence(slices.Concat(report.Gather(ctx, t.spec.AWS, t.spec.Name, instances), nodes))
 }
 
-// addEvidence also adds the trial's own log.
-func (t *trial) addEvidence(failed plan.Step, all []plan.Evidence) {
+// addEvidence also adds the trial's own log. A text replaces that of an earlier failure with the same title.
+func (t *trial) addEvidence(all []plan.Evidence) {
 	log, err := os.ReadFile(t.log.Name())
 	if err != nil {
 		log = []byte(err.Error())
 	}
-	for _, e := range append(all, plan.Evidence{Title: "log of the trial", Text: string(log)}) {
-		t.record.Evidence = append(t.record.Evidence, plan.Evidence{Title: failed.Name + ": " + e.Title, Text: e.Text})
+	for _, e := range append(all, plan.Evidence{Title: "Log of the trial", Text: string(log)}) {
+		t.record.Evidence = append(slices.DeleteFunc(t.record.Evidence, func(old plan.Evidence) bool { return old.Title == e.Title }), e)
 	}
 }
 
@@ -171,14 +172,14 @@ func (t *trial) deleteAll(ctx context.Context) bool {
 	always := context.WithoutCancel(ctx)
 	ctx, cancel := context.WithTimeout(always, deleteWithin)
 	defer cancel()
-	s, err := t.step(ctx, always, "delete", "delete all that the trial has created", func(ctx context.Context) (_ string, err error) {
+	_, err := t.step(ctx, always, "delete", "delete all that the trial has created", func(ctx context.Context) (_ string, err error) {
 		if t.record.Left, err = t.account.Delete(ctx); len(t.record.Left) > 0 {
 			err = errors.Join(err, fmt.Errorf("these resources are left:\n  %s", strings.Join(t.record.Left, "\n  ")))
 		}
 		return "", err
 	})
 	if err != nil {
-		t.addEvidence(s, nil)
+		t.addEvidence(nil)
 		t.printf("What is left can cost money. To try again, run:\n  %s\n", t.deleteCommand())
 	}
 	return err == nil
@@ -198,6 +199,6 @@ func (t *trial) save() (path string, err error) {
 	if err := report.Write(&text, t.record); err != nil {
 		return "", err
 	}
-	path = filepath.Join(t.spec.Dir, "report.txt")
+	path = filepath.Join(t.spec.Dir, "report.md")
 	return path, os.WriteFile(path, text.Bytes(), 0o644)
 }

@@ -36,6 +36,8 @@ type Config struct {
 	Hook  time.Duration // heartbeat timeout of the launch hook and the terminate hook; default 1 min
 	IPv6  bool          // whether the hosts have only IPv6 addresses
 	Size  int           // desired capacity; default 3
+	// NoGroup leaves the call of addGroup to the test.
+	NoGroup bool
 	// Release is the path of an earlier release, which the hosts get instead of this checkout's agent.
 	Release string
 	// UsualLog leaves log.level at its default, instead of debug.
@@ -170,7 +172,9 @@ func New(t *testing.T, cfg Config) *Fleet {
 		f.Writer.Stop()
 		t.Logf("the writer had %d acknowledged writes, and the longest time between two of them was %.2fs", f.Writer.Acked(), f.Writer.LongestStall().Seconds())
 	})
-	f.addGroup(userData)
+	if !cfg.NoGroup {
+		f.addGroup(userData)
+	}
 	return f
 }
 

@@ -53,7 +53,7 @@ func TestSystems(t *testing.T) {
 func (f *Fleet) deployment(image string) cloudconfig.Deployment {
 	hash, err := sum(f.bin.quorumd)
 	f.must(err)
-	return cloudconfig.Deployment{Name: group, System: cloudconfig.System(f.cfg.System.Name), Region: f.Cloud.Region(), Account: "123456789012",
+	return cloudconfig.Deployment{Name: f.cfg.Name, System: cloudconfig.System(f.cfg.System.Name), Region: f.Cloud.Region(), Account: "123456789012",
 		DNSName: dnsName, Zone: "Z123", BinarySHA256: hash, EtcdVersion: f.Internet.Registry.Version, EtcdImage: image,
 		// The user data does not depend on these.
 		VPC: "vpc-0000000a", Subnets: []string{"subnet-0000000a", "subnet-0000000b", "subnet-0000000c"}, Size: 3,
@@ -71,7 +71,7 @@ func (f *Fleet) initUserData(image string, settings ...string) []byte {
 	key := strings.TrimPrefix(d.BinarySource(), "s3://"+d.Bucket()+"/")
 	f.must(f.Internet.S3.AddBucket(ctx, d.Bucket()))
 	f.must(f.Internet.S3.Write(ctx, d.Bucket(), key, binary))
-	f.Cloud.SetParameter("/quorumd/"+group+"/image", "ami-0fa4eaa5000000001")
+	f.Cloud.SetParameter(d.ImageParameter(), "ami-0fa4eaa5000000001")
 	configuration := append(d.Config(), strings.Join(settings, "\n")...)
 	if f.cfg.Volumes {
 		configuration = cloudconfig.WithVolume(configuration)

@@ -118,7 +118,7 @@ func (m *Mission) Instances() []string {
 // Evidence returns what the nodes say now, and the journal of each node that has logged since a time.
 func (m *Mission) Evidence(ctx context.Context, since time.Time) (all []plan.Evidence) {
 	if err := m.follow(ctx); err != nil {
-		all = append(all, plan.Evidence{Title: "the journals can lack their last lines", Text: err.Error()})
+		all = append(all, plan.Evidence{Title: "The journals can lack their last lines", Text: err.Error()})
 	}
 	instances, _ := m.instances(ctx) // the evidence about the group has this error
 	for _, i := range instances {
@@ -127,7 +127,7 @@ func (m *Mission) Evidence(ctx context.Context, since time.Time) (all []plan.Evi
 		if err != nil {
 			out = []string{err.Error()}
 		}
-		all = append(all, plan.Evidence{Title: "status of " + id, Text: out[0]})
+		all = append(all, plan.Evidence{Title: "Status of " + id, Text: out[0]})
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -146,9 +146,9 @@ func (m *Mission) Evidence(ctx context.Context, since time.Time) (all []plan.Evi
 					rest = append(rest, text)
 				}
 			}
-			all = append(all, plan.Evidence{Title: "journal of quorumd on " + id, Text: strings.Join(agent, "\n")},
-				plan.Evidence{Title: "journal of etcd and the system on " + id, Text: strings.Join(rest, "\n")})
+			all = append(all, plan.Evidence{Title: "Journal of quorumd on " + id, Text: strings.Join(agent, "\n")},
+				plan.Evidence{Title: "Journal of etcd and the system on " + id, Text: strings.Join(rest, "\n")})
 		}
 	}
-	return append(all, plan.Evidence{Title: "log of the client in the VPC", Text: strings.Join(texts[""], "\n")})
+	return append(all, plan.Evidence{Title: "Log of the client in the VPC", Text: strings.Join(texts[""], "\n")})
 }

@@ -9,14 +9,28 @@ import (
 	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
+
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // ttl is endpoint.ttl in docs/clients.md.
 const ttl = 10 * time.Second
 
-// serveDNS responds to queries for Name until conn is closed. lookUp returns the addresses in
+// ServeDNS starts a name server for one name, which ends with the lab. lookUp returns the addresses in
 // Route 53. The response has them in a random order, as on AWS.
-func serveDNS(conn *net.UDPConn, lookUp func(name string) []string) {
+func ServeDNS(lab *systemdlab.Lab, addr netip.Addr, name string, lookUp func(name string) []string) error {
+	place, err := lab.AddNet("dns", addr)
+	if err != nil {
+		return err
+	}
+	conn, err := lab.ListenUDP(place, netip.AddrPortFrom(addr, 53))
+	if err == nil {
+		go serveDNS(conn, name, lookUp)
+	}
+	return err
+}
+
+func serveDNS(conn *net.UDPConn, name string, lookUp func(name string) []string) {
 	var addresses []string
 	var expires time.Time
 	for buf := make([]byte, 1500); ; {
@@ -29,11 +43,11 @@ func serveDNS(conn *net.UDPConn, lookUp func(name string) []string) {
 			continue
 		}
 		if time.Now().After(expires) {
-			addresses, expires = lookUp(Name), time.Now().Add(ttl)
+			addresses, expires = lookUp(name), time.Now().Add(ttl)
 		}
 		m.Response, m.RecursionAvailable, m.Additionals = true, true, nil
 		switch q := m.Questions[0]; {
-		case q.Name.String() != Name+"." || len(addresses) == 0:
+		case q.Name.String() != name+"." || len(addresses) == 0:
 			m.RCode = dnsmessage.RCodeNameError
 		case q.Type == dnsmessage.TypeA:
 			for _, i := range rand.Perm(len(addresses)) {

@@ -62,15 +62,9 @@ func Boot(ctx context.Context, cfg Config) (*Machine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("run test/world/clients/prepare.sh first: %w", err)
 	}
-	dns, err := cfg.Lab.AddNet("dns", cfg.DNS)
-	if err != nil {
+	if err := ServeDNS(cfg.Lab, cfg.DNS, Name, cfg.LookUp); err != nil {
 		return nil, err
 	}
-	conn, err := cfg.Lab.ListenUDP(dns, netip.AddrPortFrom(cfg.DNS, 53))
-	if err != nil {
-		return nil, err
-	}
-	go serveDNS(conn, cfg.LookUp)
 	h, err := cfg.Lab.AddHost(systemdlab.HostSpec{Name: "clients", Addr: cfg.Addr, Root: filepath.Join(cache, "root")})
 	if err != nil {
 		return nil, err
