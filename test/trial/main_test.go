@@ -47,6 +47,7 @@ func (w *world) Check(ctx context.Context) (plan.Offer, error) {
 func (w *world) Prepare(ctx context.Context) (string, error)  { return "bucket", w.call(ctx, "prepare") }
 func (w *world) Deploy(ctx context.Context) (string, error)   { return "", w.call(ctx, "deploy") }
 func (w *world) Update(ctx context.Context) error             { return w.call(ctx, "update") }
+func (w *world) DeleteGroup(ctx context.Context) error        { return w.call(ctx, "delete group") }
 func (w *world) Delete(ctx context.Context) ([]string, error) { return w.left, w.call(ctx, "delete") }
 
 func (w *world) run(ctx context.Context, input string, args ...string) int {
@@ -59,7 +60,7 @@ func (w *world) run(ctx context.Context, input string, args ...string) int {
 }
 
 func TestRuns(t *testing.T) {
-	const all, quick = "check, prepare, deploy, delete", "--yes --steps=none"
+	const all, stopped, quick = "check, prepare, deploy, delete group, delete", "check, prepare, deploy, delete", "--yes --steps=none"
 	for name, c := range map[string]struct {
 		world       world
 		args, input string
@@ -78,10 +79,10 @@ func TestRuns(t *testing.T) {
 		"Ctrl-C during the check": {args: quick, ctrlC: 1, code: ExitNotBegun, calls: "check (stopped)"},
 		"Ctrl-C during prepare":   {args: quick, ctrlC: 2, code: ExitFailed, calls: "check, prepare (stopped), delete", report: `interrupted in the step "prepare"`},
 		"Ctrl-C during deploy":    {args: "--yes", ctrlC: 3, code: ExitFailed, calls: "check, prepare, deploy (stopped), delete", report: `interrupted in the step "deploy"`},
-		"Ctrl-C in the mission":   {args: "--yes", ctrlC: 4, code: ExitFailed, calls: all, report: `interrupted in the step "start"`},
-		"Ctrl-C during delete":    {args: quick, ctrlC: 4, calls: all, report: "The trial has passed."},
+		"Ctrl-C in the mission":   {args: "--yes", ctrlC: 4, code: ExitFailed, calls: stopped, report: `interrupted in the step "start"`},
+		"Ctrl-C during delete":    {args: quick, ctrlC: 5, calls: all, report: "The trial has passed."},
 		"the limit":               {args: quick + " --limit=90s", code: ExitFailed, calls: "check, prepare, deploy (stopped), delete", report: "the trial has reached its limit of 1m30s"},
-		"the limit of a step":     {args: "--yes --step-limit=2m", code: ExitFailed, calls: all, report: "the step has reached its limit of 2m0s"},
+		"the limit of a step":     {args: "--yes --step-limit=2m", code: ExitFailed, calls: stopped, report: "the step has reached its limit of 2m0s"},
 		"the second command":      {args: "--delete=quorumd-trial-k3j5l2ab", calls: "delete", shows: "Nothing of quorumd-trial-k3j5l2ab is left in eu-west-1"},
 		"a foreign name":          {args: "--delete=etcd", code: ExitNotBegun, shows: `invalid name "etcd"`},
 		"an empty name":           {args: "--yes --delete=", code: ExitNotBegun, shows: `invalid name ""`},

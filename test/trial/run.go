@@ -101,9 +101,10 @@ func (t *trial) live(ctx, user context.Context) {
 	step("deploy", "run quorumd init, and deploy its output", func(ctx context.Context) (string, error) {
 		endpoint, err := t.account.Deploy(ctx)
 		if t.mission != nil {
-			if t.mission.Endpoint = endpoint; err != nil {
-				err = errors.Join(err, t.mission.Findings())
-			}
+			t.mission.Endpoint = endpoint
+		}
+		if err != nil { // otherwise the next step has the findings
+			err = errors.Join(err, t.findings())
 		}
 		return "", err
 	})
@@ -113,6 +114,17 @@ func (t *trial) live(ctx, user context.Context) {
 			return t.mission.Do(ctx, s)
 		})
 	}
+	step("delete-group", "delete the group as the manual says", func(ctx context.Context) (string, error) {
+		err := t.account.DeleteGroup(ctx)
+		return "", errors.Join(err, t.findings())
+	})
+}
+
+func (t *trial) findings() error {
+	if t.mission == nil {
+		return nil
+	}
+	return t.mission.Findings()
 }
 
 // step runs, prints and records a step. It does not begin after the end of ctx.

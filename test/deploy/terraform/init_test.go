@@ -151,7 +151,7 @@ func TestInitTerraform(t *testing.T) {
 	if image := ssm(t, "GetParameter", parameter{Name: imageParameter}); image != newestFlatcar {
 		t.Errorf("the first image is %s, want %s", image, newestFlatcar)
 	}
-	// TestSystemsDrill judges the requests of a fleet by the policies of CloudFormation.
+	// TestSystemsTrial judges the requests of a fleet by the policies of CloudFormation.
 	policies := r.state(t, "etcd").policies(t, "module.cluster.")
 	key := onlyKey(t, r)
 	sameKey := cmp.Transformer("key", func(word string) string { return strings.ReplaceAll(word, key, stacks.Key(d)) })

@@ -127,8 +127,8 @@
 //	               a registry that fails while a node joins, and for the first node
 //	TestSystemsFrozen
 //	               a paused container of Docker
-//	TestSystemsDrill
-//	               the drill of docs/production.md
+//	TestSystemsTrial, TestSystemsTrialFails
+//	               the program of make aws-trial, without and with faults
 //	TestSystemsVolumes
 //	               etcd.volume below podman
 //	TestSystemsUnitReader

@@ -160,7 +160,15 @@ func (a *labAccount) awaitService(ctx context.Context, version string) error {
 	})
 }
 
-// Delete leaves the fleet to the test's own checks. It ends with the test.
+func (a *labAccount) DeleteGroup(ctx context.Context) error {
+	if err := a.fleet.Cloud.DeleteGroup(a.spec.Name, false); err != nil {
+		return err
+	}
+	_, err := a.fleet.AwaitEvent(ctx, 0, fakeaws.GroupDeleted, "")
+	return err
+}
+
+// Delete leaves the hosts, which end with the test.
 func (a *labAccount) Delete(context.Context) ([]string, error) {
 	a.deleted = true
 	return nil, nil

@@ -10,7 +10,6 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/trial"
 	"github.com/quorumd/quorumd/test/world/fakeaws"
 	"github.com/quorumd/quorumd/test/world/iam"
@@ -21,14 +20,15 @@ var trialFlags = flag.String("trial", "", "further flags of the program in TestS
 // TestSystemsTrial runs the program of make aws-trial against the emulated group. The fleet's own checks must
 // agree with its verdict. An evaluator of IAM then judges each request that the nodes have sent.
 func TestSystemsTrial(t *testing.T) {
-	a := &labAccount{t: t}
+	a := &labAccount{t: t, before: map[string]func(*Fleet){"delete-group": func(f *Fleet) {
+		f.AllowNewCluster()
+		f.Settle(f.Within(forOneChange))
+		f.awaitOwnVolumes(f.Within(forOneChange))
+	}}}
 	if code, _ := a.runTrial(strings.Fields(*trialFlags)...); code != trial.ExitPassed {
 		t.Fatalf("the trial has the exit code %d", code)
 	}
 	f := a.fleet
-	f.AllowNewCluster()
-	f.Settle(f.Within(forOneChange))
-	f.awaitOwnVolumes(f.Within(forOneChange))
 	t.Run("role", func(t *testing.T) {
 		sent := f.Internet.Recorder.Requests()
 		if found := iam.OfStacks(t, f.deployment("")).Mistakes(t, sent, nil); found != nil {
@@ -66,11 +66,11 @@ func TestSystemsTrialFails(t *testing.T) {
 		"warning and lost write": {labAccount{before: map[string]func(*Fleet){
 			"start": func(f *Fleet) {
 				f.must(f.Cloud.Suspend(f.cfg.Name, fakeaws.ProcessHealthCheck))
-				f.awaitLog(f.Within(forOneChange), f.allHosts()[0], agentUnit, model.WarnProcessSuspended)
+				f.awaitLog(f.Within(forOneChange), f.allHosts()[0], agentUnit, "ProcessSuspended")
 			},
 			"restore": func(f *Fleet) { f.deleteOneWrite(f.Within(forOneChange)) },
 		}}, "--steps=restore,zero",
-			[]string{`FAILED in the step "start"`, model.WarnProcessSuspended, "1 acknowledged writes are lost or changed, among them writer/", "| zero |  | 0s | not run |"}},
+			[]string{`FAILED in the step "start"`, "ProcessSuspended", "1 acknowledged writes are lost or changed, among them writer/", "| zero |  | 0s | not run |"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := &c.account

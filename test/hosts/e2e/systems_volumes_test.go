@@ -20,7 +20,7 @@ import (
 
 var volumesReport = flag.String("volumes-report", "", "file to which TestVolumeFigures writes its figures as JSON")
 
-// TestSystemsVolumes does on Fedora CoreOS what TestSystemsDrill does on Flatcar.
+// TestSystemsVolumes does on Fedora CoreOS what TestSystemsTrial does on Flatcar.
 func TestSystemsVolumes(t *testing.T) {
 	f := newIssued(t, Config{System: distros.FedoraCoreOS, Volumes: true, Provision: raiseOOMScore, UserData: func(f *Fleet) []byte { return f.initUserData("") }})
 	f.Settle(f.Within(forBootstrap))

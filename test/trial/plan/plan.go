@@ -53,6 +53,8 @@ type Account interface {
 	Deploy(context.Context) (endpoint string, err error)
 	// Update changes the launch template with quorumd init --update, and deploys it, which replaces each member.
 	Update(context.Context) error
+	// DeleteGroup deletes the group as the manual says, so that its members leave. It needs a cluster that works.
+	DeleteGroup(context.Context) error
 	// Delete deletes what has been created under the trial's name, also by a killed run. It returns what is left.
 	Delete(context.Context) (left []string, err error)
 }
