@@ -127,7 +127,7 @@
 //	               a registry that fails while a node joins, and for the first node
 //	TestSystemsFrozen
 //	               a paused container of Docker
-//	TestSystemsTrial, TestSystemsTrialFails
+//	TestSystemsTrial, TestSystemsTrialOnCoreOS, TestSystemsTrialFails
 //	               the program of make aws-trial, without and with faults
 //	TestSystemsVolumes
 //	               etcd.volume below podman

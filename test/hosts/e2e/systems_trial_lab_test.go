@@ -111,8 +111,9 @@ func (a *labAccount) Prepare(ctx context.Context) (bucket string, err error) {
 	provision := map[string]func(*systemdlab.Host) error{"flatcar": addUpdatesWithAbort, "fcos": raiseOOMScore}[a.spec.System]
 	f := newIssued(a.t, Config{Name: a.spec.Name, System: system, Volumes: true, NewAddresses: true, NoGroup: true, Hook: 5 * time.Minute,
 		UserData: func(f *Fleet) []byte { a.userData = f.initUserData(a.image, labSettings...); return nil },
-		Provision: func(h *systemdlab.Host) error { // on EC2, the system installs the key pair
-			return errors.Join(provision(h), h.WriteFile("/home/core/.ssh/authorized_keys", []byte(a.spec.PublicKey+"\n"), 0o644))
+		Provision: func(h *systemdlab.Host) error { // on EC2, the template sets the name and the key pair
+			return errors.Join(provision(h), a.fleet.Cloud.TagInstance(h.Spec.Hostname, "Name", a.spec.Name),
+				h.WriteFile("/home/core/.ssh/authorized_keys", []byte(a.spec.PublicKey+"\n"), 0o644))
 		}})
 	// The fleet's writer needs other keys than the trial's client.
 	f.Writer.Stop()

@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/test/trial"
+	"github.com/quorumd/quorumd/test/trial/plan"
 	"github.com/quorumd/quorumd/test/world/fakeaws"
 	"github.com/quorumd/quorumd/test/world/iam"
 )
@@ -20,11 +21,15 @@ var trialFlags = flag.String("trial", "", "further flags of the program in TestS
 // TestSystemsTrial runs the program of make aws-trial against the emulated group. The fleet's own checks must
 // agree with its verdict. An evaluator of IAM then judges each request that the nodes have sent.
 func TestSystemsTrial(t *testing.T) {
-	a := &labAccount{t: t, before: map[string]func(*Fleet){"delete-group": func(f *Fleet) {
-		f.AllowNewCluster()
-		f.Settle(f.Within(forOneChange))
-		f.awaitOwnVolumes(f.Within(forOneChange))
-	}}}
+	a := &labAccount{t: t, before: map[string]func(*Fleet){
+		// The quota of a new account has room for one more node, and the client.
+		"deploy": func(f *Fleet) { f.Cloud.RefuseLaunches(fakeaws.QuotaExceeded, plan.Size+1) },
+		"delete-group": func(f *Fleet) {
+			f.AllowNewCluster()
+			f.Settle(f.Within(forOneChange))
+			f.awaitOwnVolumes(f.Within(forOneChange))
+		},
+	}}
 	if code, _ := a.runTrial(strings.Fields(*trialFlags)...); code != trial.ExitPassed {
 		t.Fatalf("the trial has the exit code %d", code)
 	}
@@ -45,6 +50,13 @@ func TestSystemsTrial(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestSystemsTrialOnCoreOS runs the step that differs on Fedora CoreOS. The hosts have no Zincati.
+func TestSystemsTrialOnCoreOS(t *testing.T) {
+	if code, _ := (&labAccount{t: t}).runTrial("--system=fcos", "--steps=stuck"); code != trial.ExitPassed {
+		t.Errorf("the trial has the exit code %d", code)
+	}
 }
 
 // TestSystemsTrialFails injects faults. The trial must fail in the right step, and its report must have the cause.

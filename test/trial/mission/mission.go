@@ -129,6 +129,18 @@ func (m *Mission) followers() []string {
 
 const pollEvery = 5 * time.Second
 
+// until repeats ok until it succeeds. Its error has that of the last attempt that the end of ctx has not cut short.
 func until(ctx context.Context, what string, ok func(context.Context) error) error {
-	return fleetcheck.Until(ctx, pollEvery, what, ok)
+	var last error
+	err := fleetcheck.Until(ctx, pollEvery, what, func(ctx context.Context) error {
+		err := ok(ctx)
+		if ctx.Err() == nil || last == nil {
+			last = err
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%w, while waiting for %s: %w", context.Cause(ctx), what, last)
+	}
+	return nil
 }

@@ -14,7 +14,7 @@ const (
 	Prefix = "quorumd-trial-"
 	// ClientSuffix follows the trial's name in the tag Name of the client's instance.
 	ClientSuffix = "-client"
-	// Size is the number of members. The mission adds at most one instance, and the client has another one.
+	// Size is the number of members. The trial needs room for one more node, and for the client.
 	Size = 3
 )
 
