@@ -48,6 +48,12 @@ func must(t *testing.T, err error) {
 // newRig runs moto until the test ends.
 func newRig(t *testing.T) rig {
 	t.Helper()
+	return startRig(t, "moto_server")
+}
+
+// startRig is like newRig, with another command for moto.
+func startRig(t *testing.T, program string, args ...string) rig {
+	t.Helper()
 	interfaces, err := net.Interfaces()
 	must(t, err)
 	if *tools == "" || slices.ContainsFunc(interfaces, func(i net.Interface) bool { return i.Flags&(net.FlagUp|net.FlagLoopback) == net.FlagUp }) {
@@ -61,7 +67,7 @@ func newRig(t *testing.T) rig {
 	r := rig{dir: t.TempDir(), s3URL: s3.URL, autoScalingURL: autoScaling.URL}
 	must(t, os.Mkdir(filepath.Join(r.dir, "bin"), 0o755))
 	must(t, os.Symlink(*quorumd, filepath.Join(r.dir, "bin/quorumd")))
-	moto := r.command(t, "moto_server", "-H", motoHost, "-p", motoPort)
+	moto := r.command(t, program, append(args, "-H", motoHost, "-p", motoPort)...)
 	images, err := filepath.Abs("testdata/images.json")
 	must(t, err)
 	moto.Env = append(moto.Env, "MOTO_AMIS_PATH="+images)

@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -107,7 +106,7 @@ func filter(name string, values ...string) []ec2types.Filter {
 func (a *Account) tagged() []ec2types.Filter { return filter("tag:"+tagKey, a.spec.Name) }
 
 func (a *Account) logf(format string, args ...any) {
-	fmt.Fprintln(a.spec.Log, strings.TrimSpace(fmt.Sprintf(format, args...)))
+	fmt.Fprintf(a.spec.Log, format+"\n", args...)
 }
 
 // pause reports whether the context has lasted.

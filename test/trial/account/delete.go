@@ -2,9 +2,15 @@ package account
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"regexp"
 	"slices"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
 // kind is a kind of resource. find returns only those of the trial, and also those whose deletion has not ended.
@@ -41,6 +47,11 @@ func (a *Account) Delete(ctx context.Context) (left []string, err error) {
 	if err := a.identify(ctx); err != nil {
 		return nil, err
 	}
+	// In the wrong region, the trial would find only its roles and its zone.
+	_, err = a.s3.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: aws.String(a.mailbox())})
+	if answer := (*awshttp.ResponseError)(nil); errors.As(err, &answer) && answer.HTTPStatusCode() == http.StatusMovedPermanently {
+		return nil, fmt.Errorf("the trial has not run in %s: use --region %s", a.spec.AWS.Region, answer.Response.Header.Get("X-Amz-Bucket-Region"))
+	}
 	// AWS lists a resource only some time after its creation, and a later phase can free an earlier one. So only a further
 	// round that finds nothing shows that all is gone.
 	const rounds = 3
@@ -59,13 +70,13 @@ func (a *Account) Delete(ctx context.Context) (left []string, err error) {
 		}
 	}
 	if len(left) > 0 {
-		return left, fmt.Errorf("not everything is deleted; the first problem: %s", left[0])
+		return left, a.withStackEvents(ctx, errors.New("not everything is deleted"))
 	}
 	return nil, nil
 }
 
 // hopeless matches the errors after which a further attempt would fail, too.
-var hopeless = regexp.MustCompile(`AccessDenied|UnauthorizedOperation|Forbidden|ExpiredToken|RequestExpired|executable file not found`)
+var hopeless = regexp.MustCompile(`AccessDenied|UnauthorizedOperation|Forbidden|ExpiredToken|RequestExpired|refresh cached credentials|executable file not found`)
 
 // empty deletes the resources of a phase until it finds none. It returns those of its last look, each with the obstacle, and
 // whether it has found any at all.

@@ -71,6 +71,9 @@ func (a *Account) findKeys(ctx context.Context) (ids []string, err error) {
 		case len(words) > 1 && words[0] != "PendingDeletion" && strings.Join(words[1:], " ") == keyDescription+a.spec.Name:
 			ids = append(ids, id)
 		default:
+			if unread != nil {
+				a.logf("taking the key %s for that of someone else: %v", id, unread)
+			}
 			a.otherKeys[id] = true
 		}
 	}

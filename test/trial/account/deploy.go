@@ -78,7 +78,9 @@ func (a *Account) withStackEvents(ctx context.Context, err error) error {
 	for _, stack := range []string{a.stack("base"), a.stack("group")} {
 		events, unread := a.output(ctx, "aws", "cloudformation", "describe-stack-events", "--stack-name", stack, "--output", "text",
 			"--query", "reverse(StackEvents[?ends_with(ResourceStatus, 'FAILED')].[Timestamp, LogicalResourceId, ResourceStatus, ResourceStatusReason])")
-		if err = errors.Join(err, unread); events != "" {
+		if unread != nil && !strings.Contains(unread.Error(), "does not exist") {
+			err = errors.Join(err, unread)
+		} else if events != "" {
 			err = fmt.Errorf("%w\nFailures in the stack %s:\n%s", err, stack, events)
 		}
 	}

@@ -33,7 +33,7 @@ func (a *Account) execute(ctx context.Context, stdout, stderr io.Writer, program
 
 // run runs a command of the manual, and logs its output. An error has the last lines of that.
 func (a *Account) run(ctx context.Context, program string, args ...string) error {
-	a.logf("$ %s", shell.Command(program, args...))
+	a.logf("%s", shell.Command("$", append([]string{program}, args...)...))
 	var out strings.Builder
 	both := io.MultiWriter(&out, a.spec.Log)
 	if err := a.execute(ctx, both, both, program, args...); err != nil {
