@@ -129,8 +129,8 @@
 //	               a paused container of Docker
 //	TestSystemsHandOver
 //	               an adopted member in Flatcar's unit, and in the quadlet: its fallback, and TLS
-//	TestSystemsDrill
-//	               the drill of docs/production.md
+//	TestSystemsTrial, TestSystemsTrialOnCoreOS, TestSystemsTrialFails
+//	               the program of make aws-trial, without and with faults
 //	TestSystemsVolumes
 //	               etcd.volume below podman
 //	TestSystemsUnitReader
