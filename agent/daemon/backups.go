@@ -36,7 +36,7 @@ func (n *node) newBackups(self model.Self, p parts, breaks *breakwatch.Watch) ba
 	b := &upload.Backups{Agent: uploadAgent{breaks, n, self}, Store: p.backupStore, Client: p.client, Dirs: p.unit.Dirs(),
 		Every: c.Every, Rate: c.Rate, Keep: c.Retention(), Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, upload.FinalName)}
 	if c.Log.On() {
-		b.KeepLog = c.Log.Keep
+		b.HasLog, b.KeepLog = true, c.Log.Keep
 	}
 	return backupJobs{
 		Backups:     b,

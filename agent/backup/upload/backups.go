@@ -30,9 +30,11 @@ type Backups struct {
 	Keep   backup.Retention // for Prune
 	// KeepLog is for how long Prune keeps the stored log, or 0 for ever.
 	KeepLog time.Duration
+	HasLog  bool // whether this agent uploads the log when it has the turn
 	Log     *slog.Logger
 
 	turn            turn
+	origin          logOrigin
 	checkedBase     atomic.Pointer[checkedBase] // nil before the first check of the log
 	renewals        renewals
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
@@ -239,6 +241,7 @@ func (b *Backups) uploadRunning(ctx context.Context, why backuprules.Purpose, pr
 		if checked, err = b.checkBeforeUpload(ctx); err != nil {
 			return backup.Snapshot{}, err
 		}
+		b.noteOrigin(ctx)
 		began = time.Now()
 		users = b.users(ctx)
 	}

@@ -102,11 +102,17 @@ func (l *LogUploader) attempt(ctx context.Context, lost lostError, current func(
 	if checked, _ := l.newestRange(ctx, db.Cluster); checked.Ended() { // after an error, the times tell the histories apart
 		r = checked
 	}
+	l.times.forget() // the notes can be from another history
 	if cause != backuprules.NoRange {
 		l.Log.Warn("beginning a new range of the log", "cause", cmp.Or(err, errors.New(string(cause))))
 	}
-	l.times.forget() // the notes can be from another history
-	return upload(r.Next(db.Cluster, time.Now()))
+	if r.Name != "" {
+		return upload(r.Next(db.Cluster, time.Now()))
+	}
+	if err = upload(l.firstRange(ctx, db)); errors.Is(err, rebuild.ErrGap) {
+		l.origin.forget(db.Cluster)
+	}
+	return err
 }
 
 // failureOf returns what an error of an upload says about its range.
@@ -171,7 +177,8 @@ func (u *logUpload) run(ctx context.Context, r backup.LogRange) (err error) {
 	u.stored, u.tail = r.End, backuprules.TailAt(r.End.Last)
 	u.uploaded.Store(new(r.End.Last))
 	if next == 0 {
-		next, r.Start.First = u.db.Applied, u.db.Applied
+		next = cmp.Or(r.Start.First, u.db.Applied)
+		r.Start.First = next
 	}
 	if u.follower, err = rebuild.Follow(dirs, next); err != nil {
 		return err
@@ -183,6 +190,7 @@ func (u *logUpload) run(ctx context.Context, r backup.LogRange) (err error) {
 	if err := u.mark(ctx); err != nil {
 		return err
 	}
+	u.origin.forget(u.db.Cluster)
 	u.current(u.db.Cluster, time.Time{})
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {

@@ -137,7 +137,7 @@ func (l *logLab) uploader(m *etcdproc.Member) *uploader {
 	client := got(etcd.New(etcd.Config{Cluster: "test", Self: self, Username: "root", PasswordFile: password}))
 	l.Cleanup(func() { client.Close() })
 	b := &Backups{Store: l.store, Client: client, Agent: &fakeAgent{view: func() model.View { return model.View{Self: self} }}, Log: slog.New(slog.DiscardHandler),
-		Dirs: dirsOf(m, l.TempDir())}
+		Dirs: dirsOf(m, l.TempDir()), HasLog: true}
 	return &uploader{l: l, LogUploader: &LogUploader{Backups: b, Every: 50 * time.Millisecond, GapWait: time.Hour}}
 }
 

@@ -54,6 +54,20 @@ func Follow(dirs datadir.Dirs, next uint64) (*Follower, error) {
 	return nil, fmt.Errorf("%w: etcd has purged entry %d", ErrGap, next)
 }
 
+var errFound = errors.New("the entry was found")
+
+// EntryAt returns the last version of an entry in a member's files, also if these do not show yet that it is committed.
+func EntryAt(dirs datadir.Dirs, index uint64) (e logentry.Entry, found bool) {
+	f, err := Follow(dirs, index)
+	if err == nil {
+		err = f.Poll(func(first logentry.Entry) error { e = first; return errFound })
+	}
+	if err == nil && len(f.waiting) > 0 {
+		return f.waiting[0], true
+	}
+	return e, errors.Is(err, errFound)
+}
+
 // Expect announces a mark: a request with this random key, to which etcd has responded with this
 // revision. The response proves that the request and all earlier entries are committed. The files
 // alone would show that too late, because etcd does not flush a record that only raises the commit index.

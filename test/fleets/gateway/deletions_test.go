@@ -3,7 +3,6 @@
 package gateway
 
 import (
-	"bytes"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -25,13 +24,6 @@ func TestDeletions(t *testing.T) {
 	n.must(fleetcheck.Until(n.ctx, 200*time.Millisecond, "a backup", func(context.Context) error {
 		_, err := n.try("backup", "now")
 		return err
-	}))
-	// The log begins with a snapshot of its own, and has no earlier write.
-	n.must(fleetcheck.Until(n.ctx, 200*time.Millisecond, "the log", func(context.Context) error {
-		if out, err := n.try("backup", "list", "--log", "--output", "json"); !bytes.Contains(out, []byte(`"to_revision"`)) {
-			return fmt.Errorf("got %v: %s", err, out)
-		}
-		return nil
 	}))
 	check := func(key, user string) {
 		t.Helper()
