@@ -119,7 +119,7 @@ func (o Options) Notes(f Format) (notes []string) {
 		notes = append(notes, "Warning: "+l+".")
 	}
 	if f.wholeGroup() {
-		notes = append(notes, "The template opens no port for clients. To deploy it, and to check the cluster, read: quorumd docs install new-group")
+		notes = append(notes, "The template opens no port for clients. To deploy it, and to check the cluster, read: quorumd docs install templates-of-cloud-config")
 	}
 	return notes
 }
@@ -136,7 +136,7 @@ func lacks(c config.Config, from config.Provenance, f Format) (all []string) {
 	add(c.Policy().TLSUndecided, "", "a new cluster does not start until you set certificates.ca, or choose 'etcd.tls: off' (docs/tls.md)")
 	add(true, "backup.url", "the cluster has no backups: set backup.url (docs/backups.md)")
 	add(onAWS && bucket != "" && !c.Backup.Encryption.On() && !c.Backup.AllowPlainText, "backup.kms_key",
-		"each read-only role of the account could read the backups: set backup.kms_key (docs/encryption.md)")
+		"each read-only role of the account could read the backups: set backup.kms_key (docs/backups.md, Encrypt the backups)")
 	add(onAWS && c.Certificates.CA != "", "certificates.kms_key", "each read-only role of the account can read the CA's key: set certificates.kms_key (docs/security.md)")
 	add(onAWS && !f.wholeGroup(), volumeKey, "etcd's data ends with each instance: give it a volume, and set etcd.volume (docs/groups.md)")
 	return all

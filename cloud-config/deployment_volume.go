@@ -41,17 +41,17 @@ func (d Deployment) volumeWarnings(configuration []byte) (warnings []string) {
 	case etcdHasIt && d.DataDiskGiB < 3*quotaGiB(c)+2:
 		warn("%d GiB have no room for a full database, its log, a copy and an archive: raise --data-disk-size, or set it to 0 for the default of %d GiB", d.DataDiskGiB, volumeGiB(c))
 	case !etcdHasIt && own.mounts == nil:
-		warn("%s has no mount unit for %s or another directory, so possibly nothing uses the volume of --data-disk-size (docs/own-files.md)", OwnIgnitionFile, c.Etcd.DataDir)
+		warn("%s has no mount unit for %s or another directory, so possibly nothing uses the volume of --data-disk-size (docs/install.md, A separate volume for etcd)", OwnIgnitionFile, c.Etcd.DataDir)
 	}
 	if all := slices.Concat(own.written, own.named); slices.ContainsFunc(all, isNumbered) {
-		warn("your files name %s, but Linux can number the disks differently at each boot, so that can be the root volume (docs/own-files.md)", all[slices.IndexFunc(all, isNumbered)])
+		warn("your files name %s, but Linux can number the disks differently at each boot, so that can be the root volume (docs/install.md, A separate volume for etcd)", all[slices.IndexFunc(all, isNumbered)])
 	}
 	for _, device := range own.formatted {
 		var remedy string
 		switch isEBS := pattern(`^/dev/(sd|x?vd)[a-z]$`).MatchString(device); {
 		case strings.HasPrefix(device, "/dev/disk/"): // it can be a partition
 		case isEBS && d.System == SystemFCOS:
-			remedy = "fcos has no fixed name for a further volume (docs/own-files.md)"
+			remedy = "fcos has no fixed name for a further volume (docs/install.md, A separate volume for etcd)"
 		case isEBS && device != dataDevice:
 			remedy = "the volume of --data-disk-size is " + dataDevice
 		case d.DataDiskGiB == 0:

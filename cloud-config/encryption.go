@@ -27,7 +27,7 @@ func WithEncryption(configuration []byte, e config.BackupEncryption) []byte {
 	if e.KeyFile == "" {
 		place = "key_parameter: " + e.KeyParameter
 	}
-	return fmt.Appendf(nil, "%s\nbackup.encryption.%s\n#backup.encryption.recipients: [age1...] # the public half of a key that you keep offline (docs/encryption.md)\n",
+	return fmt.Appendf(nil, "%s\nbackup.encryption.%s\n#backup.encryption.recipients: [age1...] # the public half of a key that you keep offline (docs/backups.md)\n",
 		bytes.TrimRight(smallfile.UTF8(configuration), "\r\n"), place)
 }
 

@@ -1,4 +1,4 @@
-# Runs the gate for each change, and looks for known vulnerabilities. docs/releasing.md says how far
+# Runs the gate for each change, and looks for known vulnerabilities. docs/testing.md says how far
 # this workflow is tested.
 name: ci
 

@@ -114,7 +114,7 @@ func examineMembers(c *grants.Cluster, s peer.Status) {
 		case m.Health == nil || !m.Health.Serves || len(m.ClientURLs) == 0:
 			obstacle = name + " does not serve, so the agent cannot check the result there" + see
 		case tls.Open, tls.Goal != 0 && tls.Goal != model.TLSOnly, !model.IsHTTPS(m.ClientURLs[0]):
-			obstacle = name + " accepts clients without TLS, which would be locked out: first require TLS (docs/turn-on-tls.md)"
+			obstacle = name + " accepts clients without TLS, which would be locked out: first require TLS (docs/tls.md, Turn on TLS)"
 		case slices.Contains(change.Pending, launch.VariableOf(gateway.CertOption)):
 			obstacle = "the HTTP gateway of " + name + " would serve requests without a login: first run 'quorumd restart --all'"
 		case m.Instance == s.Instance:

@@ -84,7 +84,7 @@ func (n *node) noCluster(ctx context.Context, aws *lifecycle.Client) (g model.Gr
 	}
 	if g.ClusterTag != "" {
 		return g, fmt.Errorf("the members and clients of cluster %s use the CA; create the parameter again with the CA and its key; "+
-			"if the key is lost, store a new CA in it (docs/certificates.md, Replace the CA by hand)"+firstCA, g.ClusterTag)
+			"if the key is lost, store a new CA in it (docs/tls.md, Replace the CA by hand)"+firstCA, g.ClusterTag)
 	}
 	return g, nil
 }

@@ -3,7 +3,7 @@ package model
 import "slices"
 
 // ChooseEncryption is the remedy for [BackupKeys.NeedsChoice].
-const ChooseEncryption = "turn encryption on (quorumd docs encryption), or set backup.allow_plain_text"
+const ChooseEncryption = "turn encryption on (quorumd docs backups encrypt-the-backups), or set backup.allow_plain_text"
 
 // BackupKeys is what an agent knows about the encryption of backups. It has only public keys.
 type BackupKeys struct {

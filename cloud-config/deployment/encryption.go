@@ -17,7 +17,7 @@ import (
 const KeepBackupKey = "Without the key, all backups are lost. Keep a copy, for example in a password manager, but not next to the backups, in Git or in a cloud's boot configuration."
 
 // OfflineBackupKey follows KeepBackupKey.
-const OfflineBackupKey = "To add a key that you keep offline, read: quorumd docs encryption keep-a-key-offline"
+const OfflineBackupKey = "To add a key that you keep offline, read: quorumd docs backups keep-a-key-offline"
 
 // withEncryption returns the quorumd.yaml that --encrypt-backups asks for, and reports whether it has changed.
 func (o Options) withEncryption(d cloudconfig.Deployment, configuration []byte) (_ []byte, changed bool) {

@@ -71,7 +71,7 @@ func (c Command) createOnMachines(o Options) error {
 		return err
 	}
 	c.sayMachines(d, b, o.Dir)
-	c.Say("The cluster has TLS. The directory can go into Git, which gets only its settings. Keep %s in a safe place, because it gives access to etcd (docs/git.md).", inSecrets(o.Dir))
+	c.Say("The cluster has TLS. The directory can go into Git, which gets only its settings. Keep %s in a safe place, because it gives access to etcd (docs/machines.md, Keep the directory in Git).", inSecrets(o.Dir))
 	c.Say("Each machine keeps only the backups that it makes, until you give all machines one store (docs/machines.md).")
 	c.sayEncryption(d, in.Config, o.Dir)
 	if len(d.Machines.SSHKeys) == 0 {

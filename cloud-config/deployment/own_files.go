@@ -97,7 +97,7 @@ func (c Command) warnIfUnused(own cloudconfig.Own, dir, name string) {
 		c.warn("Ignition does not apply %s: move it to %s.", filepath.Join(file, cloudconfig.OwnIgnitionFile), target)
 	case ending == ".ign":
 		if content, err := smallfile.ReadForeign(file); err != nil || !own.Contains(content) {
-			c.warn("the nodes do not get %s as it is now: merge it into %s, and run butane again (docs/own-files.md).", file, target)
+			c.warn("the nodes do not get %s as it is now: merge it into %s, and run butane again (docs/install.md, Add your own files).", file, target)
 		}
 	case ending == ".bu" || ending == ".butane" || name == "own.yaml" || name == "own.yml":
 		if translated := strings.TrimSuffix(file, ending) + ".ign"; !isUpToDate(translated, file) {

@@ -48,7 +48,7 @@ func inSecrets(dir string, name ...string) string {
 func (c Command) keepSecretsApart(dir string) error {
 	if !isThere(filepath.Join(dir, cloudconfig.CAFile)) && !isThere(inSecrets(dir, cloudconfig.CAFile)) {
 		return mistake("%s is missing, and an update creates no CA: Git has only the settings, so copy %s/ from a colleague or from your store of secrets; "+
-			"if it is lost, read: quorumd docs git rebuild-a-lost-directory", inSecrets(dir, cloudconfig.CAFile), secretsDir)
+			"if it is lost, read: quorumd docs machines rebuild-a-lost-directory", inSecrets(dir, cloudconfig.CAFile), secretsDir)
 	}
 	if err := errors.Join(durable.MkdirAll(inSecrets(dir), 0o700), os.Chmod(inSecrets(dir), 0o700)); err != nil {
 		return err
@@ -74,7 +74,7 @@ func (c Command) keepSecretsApart(dir string) error {
 		moved = append(moved, name)
 	}
 	if moved != nil {
-		c.Say("Moved %s to %s, which stays out of Git (docs/git.md).", strings.Join(moved, ", "), inSecrets(dir))
+		c.Say("Moved %s to %s, which stays out of Git (docs/machines.md, Keep the directory in Git).", strings.Join(moved, ", "), inSecrets(dir))
 	}
 	linkSecrets(dir)
 	if file := filepath.Join(dir, ignoreFile); !exists(file) || needsRules(file) {

@@ -25,7 +25,7 @@ func (o Options) withVolume(saved, d cloudconfig.Deployment, configuration []byt
 	case p.Device != "":
 		if rest := cloudconfig.WithoutVolume(configuration); p.IsOwn && p.Collides && !bytes.Equal(rest, configuration) {
 			return rest, without + p.Obstacle + ". This update has removed etcd.volume from " + cloudconfig.ConfigFile +
-				". If members run with that key, their volumes stay until you delete them (docs/terraform.md).", nil
+				". If members run with that key, their volumes stay until you delete them (docs/production.md, etcd's volume).", nil
 		}
 		return configuration, "", nil
 	case p.IsSet:

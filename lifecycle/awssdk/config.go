@@ -39,7 +39,7 @@ func LoadWithoutMetadata(ctx context.Context) (aws.Config, error) {
 		config.WithEC2RoleCredentialOptions(func(o *ec2rolecreds.Options) { o.Client = off }))
 	if err == nil && aws.IsCredentialsProvider(sdk.Credentials, (*ec2rolecreds.Provider)(nil)) {
 		sdk.Credentials = aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
-			return aws.Credentials{}, errors.New("none are set: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the agent's unit (docs/static.md, Backups)")
+			return aws.Credentials{}, errors.New("none are set: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the agent's unit (docs/backups.md, Another S3 server)")
 		})
 	}
 	return sdk, err

@@ -148,7 +148,7 @@ func TestUndelete(t *testing.T) {
 	}
 }
 
-// TestUndeleteFromEarlierSnapshot takes the steps of docs/continuous-backups.md for a store without a log.
+// TestUndeleteFromEarlierSnapshot takes the steps of docs/undo.md for a store without a log.
 func TestUndeleteFromEarlierSnapshot(t *testing.T) {
 	t.Parallel()
 	l, ctx, earlier := newUndeleteLab(t, 1), t.Context(), t.TempDir()

@@ -66,6 +66,9 @@ func advisedDocs(message string) (commands []string) {
 // section. A title ends at a closing bracket, or begins with a capital letter and ends with its sentence.
 var namedPage = regexp.MustCompile(`(?:https://\S+/)?\bdocs/([\w-]+)\.md(?:#([\w-]+)|, ([^()\n]+)\)|, ([A-Z][^.()\n]*))?`)
 
+// namedCommand matches a command that prints the manual. It captures the page and the section.
+var namedCommand = regexp.MustCompile(`quorumd docs ([a-z][\w-]*)(?: ([\w-]+))?(?:[^\w/-]|$)`)
+
 // onlyLinks matches a section of one short line with a link. Such a section keeps an old anchor working.
 var onlyLinks = regexp.MustCompile(`\A#+ .*\n\n[^[\n]{0,80}\[.*\]\(.*\).{0,40}\s*\z`)
 
@@ -75,6 +78,9 @@ func TestDocsPrintsWhatTheProductNames(t *testing.T) {
 	found := map[string]int{}
 	for file, texts := range productTexts(t) {
 		for _, text := range texts {
+			for _, m := range namedCommand.FindAllStringSubmatch(text, -1) {
+				wantPrinted(t, file, m[1]+" "+m[2], m[1], m[2])
+			}
 			for _, m := range namedPage.FindAllStringSubmatch(text, -1) {
 				found[path.Ext(file)]++
 				page, anchor := m[1], manual.Anchor(m[2]+m[3]+m[4])
@@ -218,5 +224,28 @@ func TestDocsPrintsEachSectionOfTheRunbook(t *testing.T) {
 	}
 	if checked < 20 {
 		t.Errorf("found %d sections in the runbook, want at least 20", checked)
+	}
+}
+
+// TestDocsKnowsTheFormerPages has each page of 2a3e840c that is gone, and sections that its messages name.
+func TestDocsKnowsTheFormerPages(t *testing.T) {
+	for _, name := range strings.Fields("behaviour certificates continuous-backups data encryption events git own-files reasons recovery releasing static status-json store terraform top turn-on-tls") {
+		if out, errs, code := runDocs(t, name); code != cli.ExitOK || !strings.HasPrefix(out, "#") {
+			t.Errorf("quorumd docs %s exits with %d: %s", name, code, errs)
+		}
+	}
+	for reference, now := range map[string]string{
+		"own-files":                                 "install#add-your-own-files",
+		"install new-group":                         "install#templates-of-cloud-config",
+		"encryption keep-a-key-offline":             "backups#keep-a-key-offline",
+		"docs/encryption.md, Turn it on":            "backups#encrypt-the-backups",
+		"docs/static.md, Backups":                   "backups#another-s3-server",
+		"docs/static.md, Give a node a new address": "nodes#give-a-node-a-new-address",
+	} {
+		page, anchor, _ := strings.Cut(now, "#")
+		wantPrinted(t, "an earlier release", reference, page, anchor)
+	}
+	if got := advisedDocs("failed (docs/data.md, No majority)"); len(got) != 1 || got[0] != "quorumd docs restore no-majority" {
+		t.Errorf("the commands for the message of an earlier agent are %q, want that for the section of today", got)
 	}
 }

@@ -95,20 +95,21 @@ func TestConfigurationStaysInDocuments(t *testing.T) {
 }
 
 // TestStatusFieldsInDocuments checks that `quorumd status --output json` has every field that
-// docs/status-json.md lists.
+// docs/metrics.md lists.
 func TestStatusFieldsInDocuments(t *testing.T) {
-	page := documents(t)["../../docs/status-json.md"]
+	_, page, _ := strings.Cut(documents(t)["../../docs/metrics.md"], "\n## The status as JSON\n")
+	page, _, _ = strings.Cut(page, "\n## ")
 	checked := 0
 	for _, cell := range regexp.MustCompile("(?m)^\\| (`[^|]+`) \\|").FindAllStringSubmatch(page, -1) {
 		for path := range strings.SplitSeq(strings.ReplaceAll(cell[1], "`", ""), ", ") {
 			checked++
 			if !hasJSONField(reflect.TypeFor[look.Report](), path) {
-				t.Errorf("docs/status-json.md lists the field %s, which does not exist", path)
+				t.Errorf("docs/metrics.md lists the field %s, which does not exist", path)
 			}
 		}
 	}
 	if checked < 50 {
-		t.Errorf("found %d fields in docs/status-json.md, want at least 50", checked)
+		t.Errorf("found %d fields in docs/metrics.md, want at least 50", checked)
 	}
 }
 

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -10,6 +11,20 @@ import (
 	"github.com/quorumd/quorumd/cmd/quorumd/cli"
 	"github.com/quorumd/quorumd/cmd/quorumd/root"
 )
+
+func TestHelpIsShortAndComplete(t *testing.T) {
+	var out strings.Builder
+	run(t.Context(), []string{"--help"}, nil, cli.NewUI(nil, &out, &out, nil))
+	const limit = 60
+	if n := strings.Count(out.String(), "\n"); n > limit {
+		t.Errorf("the help has %d lines, want at most %d", n, limit)
+	}
+	for _, c := range root.Command(&cli.App{}).Commands() {
+		if !c.Hidden && !regexp.MustCompile(`(?m)^  `+c.Name()+` |^There are also .*\b`+c.Name()+`\b`).MatchString(out.String()) {
+			t.Errorf("the help lacks the command %s", c.Name())
+		}
+	}
+}
 
 // TestManualPage formats the manual page with groff. The result must have each line of the help of
 // each visible command, so that an operator can copy the examples.

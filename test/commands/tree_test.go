@@ -25,7 +25,7 @@ func typedCommands() map[string]*cobra.Command {
 	var add func(*cobra.Command)
 	add = func(cmd *cobra.Command) {
 		for _, sub := range cmd.Commands() {
-			if !sub.Hidden && sub.GroupID != "Called by systemd" {
+			if !sub.Hidden && !slices.Contains([]string{"agent", "guard", "wait-leave"}, sub.Name()) {
 				add(sub)
 			}
 		}
@@ -38,7 +38,7 @@ func typedCommands() map[string]*cobra.Command {
 }
 
 func TestEachCommandHasJSON(t *testing.T) {
-	printsFile := []string{"access grant", "certificate", "cloud-config", "config from-locksmith", "docs", "etcdctl", "kubeadm etcdctl",
+	printsFile := []string{"access grant", "certificate", "cloud-config", "config from-locksmith", "docs", "etcdctl",
 		"monitoring dashboard", "monitoring prometheus-rule", "monitoring rules", "monitoring scrape"}
 	for name, cmd := range typedCommands() {
 		if has := cmd.Flags().Set("output", "json") == nil; has == slices.Contains(printsFile, name) {
@@ -51,7 +51,7 @@ func TestEachCommandHasJSON(t *testing.T) {
 var replacesNoData = []string{
 	"access list", "backup deletions", "backup export", "backup history", "backup list", "backup new-key", "backup now", "backup verify",
 	"ca create", "ca forget", "ca replace", "ca status", "cancel", "certificate", "cloud-config", "config", "config check", "config from-locksmith",
-	"defrag", "docs", "doctor", "etcdctl", "events", "explain", "health", "init", "kubeadm etcdctl", "kubeadm files", "kubeadm prepare", "kubeadm wait",
+	"defrag", "docs", "doctor", "etcdctl", "events", "explain", "health", "init", "kubeadm files", "kubeadm prepare", "kubeadm wait",
 	"lock acquire", "lock slots", "lock status", "monitoring dashboard", "monitoring prometheus-rule", "monitoring rules", "monitoring scrape",
 	"pause-reboots", "reboot", "remove", "restart", "resume-reboots", "setup-kubeadm", "status", "top", "verify", "version",
 }

@@ -78,3 +78,15 @@ func TestTyposOfReasons(t *testing.T) {
 		wantUsageError(t, cli.ExitUsage, "did you mean "+e.Name+"?", "explain", mistype(e.Name))
 	}
 }
+
+func TestWordsOfOtherTools(t *testing.T) {
+	for line, command := range map[string]string{
+		"snapshot": "backup now", "snapshot save etcd.db": "backup export", "snapshot restore etcd.db --data-dir new": "restore",
+		"upgrade": "docs upgrade", "help upgrade": "docs upgrade", "backup restore --latest": "restore",
+	} {
+		wantUsageError(t, cli.ExitUsage, "'quorumd "+command+"'", strings.Fields(line)...)
+		if problem := unknownInCommand(strings.Fields(command)); problem != "" {
+			t.Errorf("quorumd %s: %s", command, problem)
+		}
+	}
+}

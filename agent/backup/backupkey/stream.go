@@ -28,7 +28,7 @@ func (e MissingError) Error() string {
 	if len(e.Needs) > 0 {
 		needs = "the file is encrypted for the key " + strings.Join(e.Needs, " or ")
 	}
-	return fmt.Sprintf("%s, but %s; to use another key, see docs/encryption.md, Restore with another key",
+	return fmt.Sprintf("%s, but %s; to use another key, see docs/backups.md, Restore with another key",
 		needs, cmp.Or(strings.Join(e.has, ", and "), "neither backup.encryption nor --backup-key names a key"))
 }
 

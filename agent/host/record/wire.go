@@ -32,8 +32,8 @@ func (v laterVersion) Error() string {
 // because some JSON parsers round 64-bit numbers.
 type fileRecord struct {
 	Version int `json:"version"`
-	// Volume and VolumeShared were added in version 5 of this file format. Operators sometimes
-	// delete the lines of these fields and of the next two, see "Replaced volumes" in docs/operate.md.
+	// Volume and VolumeShared were added in version 5 of this file format. An operator can delete the
+	// lines of these fields and of the next two, which `quorumd forget volume` now does for them.
 	// So each field must be one line. Other fields must follow, because JSON allows no comma after
 	// the last field.
 	Volume       string `json:"volume,omitempty"`

@@ -23,7 +23,7 @@ func (w *TLSWatch) opensGateway(ctx context.Context, next *launch.Etcd) (string,
 			return "", err
 		}
 	}
-	return "etcd's HTTP gateway would bypass the passwords: first give it a certificate without a name (docs/certificates.md, Close the HTTP gateway)", nil
+	return "etcd's HTTP gateway would bypass the passwords: first give it a certificate without a name (docs/tls.md, Close the HTTP gateway)", nil
 }
 
 // loginObstacle returns why the next round could lock out the agent, or let in a stranger, or "".

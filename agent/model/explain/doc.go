@@ -1,8 +1,8 @@
 // Package explain describes each reason and each warning of package model to operators, and what
-// to do about it. `quorumd explain` prints the text, and docs/reasons.md has its first sentence.
+// to do about it. `quorumd explain` prints the text.
 package explain
 
-// Topic is the heading of a table of reasons.
+// Topic is the part of the work to which a word belongs.
 type Topic string
 
 // The topics, in the order of the tables.
@@ -29,9 +29,8 @@ func Topics() []Topic {
 // Entry describes one reason or warning.
 type Entry struct {
 	// Name is the reason or warning, as logs, metrics and status show it.
-	Name string `json:"word"`
-	// Topic is the table in which the entry is.
-	Topic Topic `json:"topic"`
+	Name  string `json:"word"`
+	Topic Topic  `json:"topic"`
 	// Meaning describes what the agent has found, or what it is doing.
 	Meaning string `json:"means"`
 	// Do is what an operator should do. It is empty if there is nothing to do.

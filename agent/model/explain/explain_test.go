@@ -1,7 +1,6 @@
 package explain
 
 import (
-	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -16,8 +15,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/agent/model/problem"
-	"github.com/quorumd/quorumd/agent/status/manual"
-	"github.com/quorumd/quorumd/test/kit/reference"
 )
 
 // words returns all names that need a description:
@@ -103,29 +100,16 @@ func TestEntriesAreInTheOrderOfTheirTopics(t *testing.T) {
 	}
 }
 
-// TestReference compares the tables of docs/reasons.md with the first sentence of each entry, and its links.
-func TestReference(t *testing.T) {
-	var b strings.Builder
-	for _, topic := range Topics() {
-		fmt.Fprintf(&b, "\n## %s\n\n%s", strings.ToUpper(string(topic[:1]))+string(topic[1:]), reference.Header("word", "means", "more"))
-		for _, e := range All() {
-			if e.Topic == topic {
-				var links []string
-				for _, ref := range section.FindAllString(e.Meaning+e.Do, -1) {
-					links = append(links, sectionLink(ref))
-				}
-				first, _, _ := strings.Cut(e.Meaning, ". ")
-				b.WriteString(reference.Row("`"+e.Name+"`", strings.TrimSuffix(first, ".")+".", strings.Join(links, ", ")))
-			}
+func TestTheManualNamesEachAlert(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/metrics.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range All() {
+		if e.Topic == Alerts && !strings.Contains(string(page), "\n| `"+e.Name+"` | ") {
+			t.Errorf("the tables of alerts in docs/metrics.md lack %s", e.Name)
 		}
 	}
-	reference.Check(t, "../../../docs/reasons.md", b.String())
-}
-
-// sectionLink turns a reference to a section of the manual into a link.
-func sectionLink(ref string) string {
-	m := section.FindStringSubmatch(ref)
-	return fmt.Sprintf("[%s](%s#%s)", m[2], strings.TrimPrefix(m[1], "docs/"), manual.Anchor(m[2]))
 }
 
 // TestEachSituationIsExplained checks each name that the status can print.

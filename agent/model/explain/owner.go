@@ -22,7 +22,7 @@ const (
 	backOff = "After repeated crashes, the kubelet waits for up to five minutes before the next start. `systemctl restart kubelet` ends that wait, and stops no pod."
 	podsLog = "With kubeadm, etcd's log is in `/var/log/pods/kube-system_etcd-*/etcd/`. "
 	// removeByHand is for a member whose own node cannot remove it.
-	removeByHand   = "`quorumd kubeadm etcdctl member remove ID` on a healthy node. "
+	removeByHand   = "`quorumd etcdctl member remove ID` on a healthy node. "
 	joinAgain      = "Then run `kubeadm reset` on the node, or take a new machine, and run `kubeadm join --control-plane`."
 	replaceByOwner = "Run `quorumd status`, which names the voter and its id. " + podsLog + "If its machine or its data is lost, and the others have a quorum, run " + removeByHand + joinAgain
 	endFailedJoin  = "If `kubeadm join` still runs, wait for it. If it has failed, remove the learner, whose id `quorumd status` shows: run " + removeByHand + joinAgain

@@ -5,7 +5,7 @@ import "github.com/quorumd/quorumd/agent/model/say"
 // The voters have different data.
 var (
 	DataDiffers = warning("DataDiffers", Fails, wrongData, "{text}[ ({error})]", nextStepInStatus).
-			withOwner("Run `quorumd verify`, which shows the state of each copy. If a majority agrees, replace the member whose data is wrong. If none does, remove no member yet. The command names the backup of each copy. Save a copy that has none with `quorumd kubeadm etcdctl --endpoints URL snapshot save FILE`. Then choose the copy to keep. `quorumd explain EtcdHasOwner` has the steps to replace a member, and to restore a snapshot.")
+			withOwner("Run `quorumd verify`, which shows the state of each copy. If a majority agrees, replace the member whose data is wrong. If none does, remove no member yet. The command names the backup of each copy. Save a copy that has none with `quorumd etcdctl --endpoints URL snapshot save FILE`. Then choose the copy to keep. `quorumd explain EtcdHasOwner` has the steps to replace a member, and to restore a snapshot.")
 	CheckLastCopy   = decide("Check that {node} runs, because its copy can be the right one. If it is lost, continue with another copy, with the steps in", explain+"DataDiffers")
 	ChooseCopy      = decide("Remove no member yet. Each copy has a backup. Choose one, with the steps in", explain+"DataDiffers")
 	AwaitCopies     = decide("Remove no member while the agents save each copy. Then choose one, with the steps in", explain+"DataDiffers")
@@ -21,7 +21,7 @@ var (
 	ReplaceBadDisk  = decide(wrongTwice+"Replace its disk together with the instance", given).onStatic(decide(wrongTwice+"Replace its disk, with the steps in", explain+"DataRepaired"))
 
 	DataRepaired = warning("DataRepaired", 0, wrongData, "the data of {nodes} was wrong, and was replaced within the last week", decide("Check the disk and the memory there", "")).
-			explained("A node has replaced its member because the data was wrong, which points to a bad disk, bad memory or a bug in etcd. The warning stays for a week. If the data of that node goes wrong again in that time, the agent leaves the repair to an operator.", "Check the kernel's log and the disk on that node. The wrong data is in `/var/lib/etcd.archive`, or in `/var/lib/etcd/.archive` if etcd has its own disk. You can move it away. After a second fault, replace the machine, or only its disk: stop quorumd and then etcd, mount an empty disk in place of the old one, correct `/etc/fstab`, and start quorumd. The node then joins again. To keep the disk for now, run `quorumd rejoin` there (docs/data.md, A second repair).").
+			explained("A node has replaced its member because the data was wrong, which points to a bad disk, bad memory or a bug in etcd. The warning stays for a week. If the data of that node goes wrong again in that time, the agent leaves the repair to an operator.", "Check the kernel's log and the disk on that node. The wrong data is in `/var/lib/etcd.archive`, or in `/var/lib/etcd/.archive` if etcd has its own disk. You can move it away. After a second fault, replace the machine, or only its disk: stop quorumd and then etcd, mount an empty disk in place of the old one, correct `/etc/fstab`, and start quorumd. The node then joins again. To keep the disk for now, run `quorumd rejoin` there (docs/restore.md, A second repair).").
 			withOwner("Check the kernel's log and the disk on that node. After a second fault, replace the machine or its disk: `quorumd explain EtcdHasOwner` has the steps.")
 )
 
@@ -29,7 +29,7 @@ var (
 var ComparisonsFail = warning("ComparisonsFail", Lasting, wrongData, "the agents keep failing to compare the data of {nodes}[ ({error})]",
 	decide("Correct the cause, because wrong data can spread unnoticed. To see the error of each voter, and to compare again, run", "quorumd verify")).
 	explained("For at least ten minutes, each comparison of the data has missed a healthy voter. Nodes still join, leave and reboot, so a wrong copy can spread unnoticed. No new member becomes a witness. The warning ends with the next comparison of all voters.",
-		"Run `quorumd verify`, which shows the error of each voter. If a hash would block a member, give its machine more memory, or make the database smaller: `quorumd top` shows what fills it. If etcd denies the permission, give the agent's user the role `root`. If a request times out, check the disk and the client port of that member. Then run `quorumd verify` again (docs/data.md, Compare the data).")
+		"Run `quorumd verify`, which shows the error of each voter. If a hash would block a member, give its machine more memory, or make the database smaller: `quorumd top` shows what fills it. If etcd denies the permission, give the agent's user the role `root`. If a request times out, check the disk and the client port of that member. Then run `quorumd verify` again (docs/restore.md, Compare the data).")
 
 const (
 	WrongCopies    say.Phrase = "the data of {nodes} differs from that of the majority"
@@ -74,7 +74,7 @@ var (
 	FillsWithHistory = NearQuota.or(nearQuota+"[; most of it is history]",
 		decide("Stop the client that rewrites keys, and then compact the history ({command}). To see which keys, first run", top))
 	NoSpaceAlarm = warning("NoSpaceAlarm", 0, databaseFull, "the database of member {id} ({node}) is full, so etcd refuses writes", nextStepInStatus).
-			withOwner("Run `quorumd status`, which names the next step. (1) Compact etcd's history with the command that it prints. (2) Run `quorumd defrag --all`. (3) If live data fills the quota, delete keys and compact again. Or raise `--quota-backend-bytes` on one node at a time: with kubeadm, in `etcd.yaml`. (4) If the quota cannot be read, run `quorumd kubeadm etcdctl alarm disarm`.")
+			withOwner("Run `quorumd status`, which names the next step. (1) Compact etcd's history with the command that it prints. (2) Run `quorumd defrag --all`. (3) If live data fills the quota, delete keys and compact again. Or raise `--quota-backend-bytes` on one node at a time: with kubeadm, in `etcd.yaml`. (4) If the quota cannot be read, run `quorumd etcdctl alarm disarm`.")
 
 	FullWithoutDetails = situation("FullWithoutDetails", "NoSpaceAlarm", databaseFull, full, decide("To see what the alarm waits for, run on {node}", status))
 	FullDefragFails    = situation("FullDefragFails", "NoSpaceAlarm", databaseFull, full+", and {node2} cannot be defragmented[: {error}]", decide("Correct this error on {node}, and the agents continue", ""))

@@ -66,7 +66,7 @@ func hangs(when say.Phrase) *Problem {
 // etcd's unit keeps failing.
 var (
 	EtcdFailing = warning("EtcdFailing", Fails|Lasting, noStart, "{text}", none).
-			explained("etcd's unit on this node has failed at least three times in a row, or systemd cannot run its commands. systemd or the agent keeps starting it.", "Run `quorumd doctor` on this node, which shows the last lines of the unit's journal. If a setting is wrong, correct it in quorumd.yaml, and restart the agent. If etcd's files are damaged and the other members are healthy, run `quorumd rejoin`. Without a quorum, see docs/data.md, Damaged files on a majority.").
+			explained("etcd's unit on this node has failed at least three times in a row, or systemd cannot run its commands. systemd or the agent keeps starting it.", "Run `quorumd doctor` on this node, which shows the last lines of the unit's journal. If a setting is wrong, correct it in quorumd.yaml, and restart the agent. If etcd's files are damaged and the other members are healthy, run `quorumd rejoin`. Without a quorum, see docs/restore.md, Damaged files on a majority.").
 			withOwner("Read etcd's log on this node, and correct the error. If etcd's files are damaged and the other members are healthy, replace the member. `quorumd explain EtcdHasOwner` has the steps for both.")
 	UnitKeepsFailing  = situation("UnitKeepsFailing", "EtcdFailing", noStart, unitFails, readLog(correctUnit, "{this node}"))
 	FailsUnexplained  = UnitKeepsFailing.or(unitFails, readLog("The cause is unknown to the agent. "+correctUnit, "{this node}"))

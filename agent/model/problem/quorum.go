@@ -63,7 +63,7 @@ var (
 	CorrectRecovery  = decide("The recovery does not advance, so correct the error shown above. "+readAgentLog, agentLog)
 	AwaitVolumes     = wait("Wait until a new node in each volume's zone has read it")
 	AwaitRestore     = wait("Wait until {this node} has restored the backup")
-	BringBackupKey   = decide("Give {this node} the key of the backup, or use your offline key (docs/encryption.md, Restore with another key)", "")
+	BringBackupKey   = decide("Give {this node} the key of the backup, or use your offline key (docs/backups.md, Restore with another key)", "")
 	RestoreStalls    = stalled("the restore does not end", "{node}")
 	AllowHere        = decide("Decide whether to continue with the data that is left. To continue, run on {this node}", allow)
 	AllowThere       = decide("Decide whether to continue with the data that is left. To continue, run on {node}", allow)

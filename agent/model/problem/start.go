@@ -19,7 +19,7 @@ var (
 	MoveEtcdsPort      = decide("Restart etcd with another port, or {text}. Then run", newAgent)
 	CorrectName        = decide("Correct the section platform of quorumd.yaml, and restart the agent. To make the change on purpose, see", explain+"NodeRenamed")
 	KeepMovedData      = decide("Keep etcd's data, because the cluster can need it. "+ifMoved, given)
-	ReplaceMovedData   = decide("The other members have a quorum. If the disk can be an old copy, join as a new member< (docs/static.md, Move a machine or replace its board)>. "+ifMoved, given)
+	ReplaceMovedData   = decide("The other members have a quorum. If the disk can be an old copy, join as a new member< (docs/nodes.md, Move a machine or replace its board)>. "+ifMoved, given)
 )
 
 const ifMoved = "If you have moved the disk itself or changed the board, run on {this node}"

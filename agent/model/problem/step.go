@@ -122,5 +122,5 @@ const (
 		"with kubeadm, these are the kubelet and kubeadm; to see the steps, run: " + ownersSteps
 	RestoreInstead = "on the platform static, the agents start no recovery, because nothing proves that a machine is lost. " +
 		"To continue with a snapshot, run 'quorumd restore FILE' on one node, then 'quorumd restore --join' on each other node. " +
-		"If all data is lost, and you do not need it, run 'quorumd bootstrap --fresh' (docs/static.md)"
+		"If all data is lost, and you do not need it, run 'quorumd bootstrap --fresh' (docs/machines.md)"
 )

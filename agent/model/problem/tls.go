@@ -11,14 +11,14 @@ const (
 // TLS is being turned on or off.
 var (
 	TLSUnfinished = warning("TLSUnfinished", Lasting, tlsUnfinished, "{text}",
-		decide("Move each client to TLS, and then set etcd.tls to required on all nodes. For the steps, run", "quorumd docs turn-on-tls")).
+		decide("Move each client to TLS, and then set etcd.tls to required on all nodes. For the steps, run", "quorumd docs tls turn-on-tls")).
 		explained("TLS is being turned on or off with `etcd.tls`. While one member accepts plain text, each machine that reaches it needs no certificate. The warning ends when each member refuses plain text, or is back without TLS.",
-			"Run `quorumd status`, which names the next step. `quorumd docs turn-on-tls` has all steps, and the way back.")
+			"Run `quorumd status`, which names the next step. `quorumd docs tls turn-on-tls` has all steps, and the way back.")
 	RoundPending = TLSUnfinished.or("{text}", decide("To continue, run", "quorumd restart --all"))
 	RoundRuns    = TLSUnfinished.or("{text}[; {text2}]", decide("To watch the agents restart one member at a time, run", "quorumd restart --all"))
-	RoundByHand  = TLSUnfinished.or("{text}", decide("Give etcd's unit on {node} the settings that the status prints there. For the steps, run", "quorumd docs turn-on-tls"))
-	RoundBlocked = TLSUnfinished.or("the change of TLS waits[: {text}]", decide("Give each node the same etcd.tls and valid certificates, and restart its agent. For the steps, run", "quorumd docs turn-on-tls"))
-	RoundUnknown = TLSUnfinished.or("{text}[; {text2}]", decide("Continue when all agents and members run. For the steps, run", "quorumd docs turn-on-tls"))
+	RoundByHand  = TLSUnfinished.or("{text}", decide("Give etcd's unit on {node} the settings that the status prints there. For the steps, run", "quorumd docs tls turn-on-tls"))
+	RoundBlocked = TLSUnfinished.or("the change of TLS waits[: {text}]", decide("Give each node the same etcd.tls and valid certificates, and restart its agent. For the steps, run", "quorumd docs tls turn-on-tls"))
+	RoundUnknown = TLSUnfinished.or("{text}[; {text2}]", decide("Continue when all agents and members run. For the steps, run", "quorumd docs tls turn-on-tls"))
 )
 
 const lostTLSHelp = explain + "TLSLost"

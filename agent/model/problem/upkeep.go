@@ -35,7 +35,7 @@ var (
 			explained("The image (AMI) of the group's launch template is over 180 days old. Flatcar and Fedora CoreOS delete old images after about a year. Then the group cannot launch instances.", "Create a new version of the launch template with a current image, and let the group use that version. To let the agents keep the image up to date, set `image.parameter`.")
 	VolumeLeft = warning("VolumeLeft", 0, firstSteps, "volume {name}[ ({text})] has been without a member for a day, and can have writes that the cluster lacks",
 		decide("If you do not need its data, run", given)).
-		explained("A data volume has outlived its instance, and the agents do not delete it. Either a recovery or a restore has continued without its data, the voters' data differs, or EC2 has not released the volume. AWS charges for it.", "To read its data, attach it to a machine outside the group (docs/recovery.md, Volumes that stay). If you do not need the data, delete the volume with the command that `quorumd status` shows. The warning ends within an hour.")
+		explained("A data volume has outlived its instance, and the agents do not delete it. Either a recovery or a restore has continued without its data, the voters' data differs, or EC2 has not released the volume. AWS charges for it.", "To read its data, attach it to a machine outside the group (docs/restore.md, Volumes that stay). If you do not need the data, delete the volume with the command that `quorumd status` shows. The warning ends within an hour.")
 	newImage    = decide("Create a version of the template with a current image", "")
 	TemplateOld = warning("TemplateOld", 0, firstSteps, "{count} of {count2} instances of group {group} were launched from old versions of launch template {name}[, but new instances use version {count3}]",
 		decide("To replace the old instances one after another", given)).
@@ -84,11 +84,11 @@ var (
 	RestoreUntested = warning("RestoreUntested", Uploads, firstSteps, "the agent of {node} cannot test a restore[: {error}]", none).
 			explained("The daily test of a restore lacks a key, disk space, memory, or a hash from the members. The backups can still be good. The agent tries again after 15 minutes, and doubles that pause each time.", "Give the node what the warning names. Until then, run `quorumd backup verify --url URL` on a machine that has it.")
 
-	BackupKeyMissing = warning("BackupKeyMissing", Fails|Uploads, firstSteps, "{node} cannot decrypt the newest backups[, because it lacks the key {name}]", decide("Give all nodes the same keys (docs/encryption.md, If a key is missing)", "")).
+	BackupKeyMissing = warning("BackupKeyMissing", Fails|Uploads, firstSteps, "{node} cannot decrypt the newest backups[, because it lacks the key {name}]", decide("Give all nodes the same keys (docs/backups.md, If a key is missing)", "")).
 				explained("A node cannot read its backup key, or lacks the key of the newest backups. It could not restore them. Without any key, it uploads nothing. Or it has no encryption, and its store is new and remote.", "Add the key to the file or the parameter in that node's `backup.encryption`, and keep the keys that are already there. The agent reads it within a minute. For a new store, turn encryption on or set `backup.allow_plain_text`, and restart the agents.")
-	BackupNeedsChoice = BackupKeyMissing.or("{node} makes no backups, because each reader of its new store would get all data", decide("Turn encryption on (docs/encryption.md), or set backup.allow_plain_text", ""))
+	BackupNeedsChoice = BackupKeyMissing.or("{node} makes no backups, because each reader of its new store would get all data", decide("Turn encryption on (docs/backups.md, Encrypt the backups), or set backup.allow_plain_text", ""))
 	BackupKeyDiffers  = BackupKeyMissing.or("{node} lacks the key with which {node2} encrypts backups[ ({name})]", BackupKeyMissing.Step)
-	BackupKeyUnread   = BackupKeyMissing.or("{node} cannot read its backup key[: {error}]", decide("Let {node} read the file or the parameter with its key (docs/encryption.md, If a key is missing)", ""))
+	BackupKeyUnread   = BackupKeyMissing.or("{node} cannot read its backup key[: {error}]", decide("Let {node} read the file or the parameter with its key (docs/backups.md, If a key is missing)", ""))
 	BackupsPlain      = warning("BackupsPlain", Uploads, firstSteps, "{node} does not encrypt its backups, although {node2} does", decide("Give all nodes the same release and backup.encryption", "")).
 				explained("Some nodes encrypt their backups, but another one uploads plain text whenever it makes the backups. It also cannot restore the encrypted ones.", "Give that node this release of quorumd, the key, and the section `backup.encryption` of the others. Then restart its agent.")
 
@@ -119,7 +119,7 @@ var (
 	DataDir = warning("DataDir", 0, firstSteps, "etcd's data is in {file}, but etcd.data_dir is {file2}", decide("Set etcd.data_dir to {file}", "")).
 		explained("etcd's data is not in the directory that `etcd.data_dir` names. The agent uses the directory that etcd uses.", "In quorumd.yaml, set `etcd.data_dir` to the directory that `quorumd status` shows. Then restart the agent.")
 	PeerURL = warning("PeerURL", 0, firstSteps, "{this node}'s member has the peer URL {name}, but quorumd.yaml gives {name2}, so etcd keeps its old settings", decide("Correct the settings in quorumd.yaml, then run", newAgent)).
-		explained("The settings in quorumd.yaml would change the peer URL of this node's member, for example because TLS was turned on after the node had joined. The other members could not reach the member at the new URL. So etcd on this node keeps its old settings.", "Correct the settings in quorumd.yaml (`etcd.peer_ca_file`, `etcd.peer_port`), then run `systemctl restart quorumd`. To turn on TLS, read `quorumd docs turn-on-tls`.")
+		explained("The settings in quorumd.yaml would change the peer URL of this node's member, for example because TLS was turned on after the node had joined. The other members could not reach the member at the new URL. So etcd on this node keeps its old settings.", "Correct the settings in quorumd.yaml (`etcd.peer_ca_file`, `etcd.peer_port`), then run `systemctl restart quorumd`. To turn on TLS, read `quorumd docs tls turn-on-tls`.")
 )
 
 // A version of etcd has a known fault. {name} is the member's version.

@@ -18,7 +18,7 @@ func adviceFor(p config.Platform) advice {
 			ipVersions: "all nodes of the list need addresses of the same kind",
 			disk:       "use an SSD that no other program writes to",
 			noTLS: "no TLS for clients or between the members, so the network alone protects etcd, and a machine that poses as an agent can make the agents stop etcd; " +
-				"set etcd.ca_file and etcd.peer_ca_file if etcd has TLS, or else read quorumd docs turn-on-tls",
+				"set etcd.ca_file and etcd.peer_ca_file if etcd has TLS, or else read quorumd docs tls turn-on-tls",
 			noBackups: "no backups, so the data ends with the last disk; set backup.url",
 		}
 	}
@@ -27,7 +27,7 @@ func adviceFor(p config.Platform) advice {
 		firewall:   "the security group",
 		ipVersions: "all subnets of the group must be IPv6-only, or none",
 		disk:       "check the volume's type and the instance's burst credits",
-		noTLS:      "no TLS for clients or between the members, so the network alone protects etcd; to change that, read quorumd docs turn-on-tls",
+		noTLS:      "no TLS for clients or between the members, so the network alone protects etcd; to change that, read quorumd docs tls turn-on-tls",
 		noBackups:  "no backups, so the data ends with the last instance; set backup.url",
 		noName:     "no DNS name, so clients can lose the cluster when its nodes are replaced; set endpoint.name, unless clients use a load balancer",
 		noImage:    "no update of the machine image, so the group cannot launch instances once that image is deleted; set image.parameter, unless you update the launch template",

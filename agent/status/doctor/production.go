@@ -30,7 +30,7 @@ func Checklist(c config.Config, unit EtcdUnit) (lacks []string) {
 		text string
 	}{
 		{e.CAFile != "" && e.PeerCAFile != "", a.noTLS},
-		{!e.AllowsPlainText(), "etcd.tls is " + e.TLS + ", so clients need no certificate; for the last step, read quorumd docs turn-on-tls"},
+		{!e.AllowsPlainText(), "etcd.tls is " + e.TLS + ", so clients need no certificate; for the last step, read quorumd docs tls turn-on-tls"},
 		{c.Backup.URL != "", a.noBackups},
 		{e.Compaction != 0 || sets("auto-compaction-retention"),
 			"no compaction, so the database grows until etcd refuses writes; unless your application compacts, " + cmp.Or(unit.Compaction, "set etcd.compaction")},

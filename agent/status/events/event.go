@@ -52,7 +52,7 @@ type End struct {
 // Kind says what has happened.
 type Kind string
 
-// The kinds. docs/events.md describes them with their causes.
+// The kinds. docs/operate.md describes them with their causes.
 const (
 	Join            Kind = "join"
 	Leave           Kind = "leave"

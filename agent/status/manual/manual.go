@@ -53,6 +53,9 @@ func (m Manual) Find(reference string) (Section, error) {
 	if !inDocs {
 		return Section{}, fmt.Errorf("%s is not included in this program, which has only the directory docs of quorumd's source code; %s", file, listHint)
 	}
+	if s, found := m.successor(name, Anchor(heading)); found {
+		return s, nil
+	}
 	p, found := m.page(name)
 	if !found {
 		return Section{}, m.unknownPage(cmp.Or(name, reference), Anchor(strings.TrimSpace(name+" "+heading)))
@@ -75,14 +78,20 @@ var mention = regexp.MustCompile(`\bdocs/([\w-]+)\.md\b(#[\w-]+|, )?`)
 func (m Manual) Mentioned(message string) []Section {
 	var all []Section
 	for _, at := range mention.FindAllStringSubmatchIndex(message, -1) {
-		p, found := m.page(message[at[2]:at[3]])
+		name := message[at[2]:at[3]]
+		s, found := m.successor(name, "")
+		if !found {
+			s, found = m.at(name)
+		}
 		if !found {
 			continue
 		}
-		s := p.Section
+		p, _ := m.page(s.Page)
 		switch suffix := message[at[3]+len(".md") : at[1]]; {
 		case suffix == ", ":
-			s = p.titleAtStart(message[at[1]:])
+			if named := p.titleAtStart(message[at[1]:]); named.Anchor != "" {
+				s = named
+			}
 		case suffix != "":
 			if named, found := p.Find(suffix[1:]); found {
 				s = named

@@ -119,7 +119,7 @@ func Replace(ctx context.Context, store Editable, now time.Time) (Edit, error) {
 		return Edit{}, ErrTooManyUnfinished
 	}
 	if old.issuer == nil {
-		return Edit{}, fmt.Errorf("%s has no private key, so the old CA cannot sign a new one (docs/certificates.md, Replace the CA by hand)", describe(store))
+		return Edit{}, fmt.Errorf("%s has no private key, so the old CA cannot sign a new one (docs/tls.md, Replace the CA by hand)", describe(store))
 	}
 	subject := pkix.Name{CommonName: caName(now), SerialNumber: rand.Text()[:8]} // etcd names its CAs only by their subjects
 	if _, cluster, found := strings.Cut(old.issuer.Subject.CommonName, " for "); found {
@@ -184,7 +184,7 @@ func (a *authority) tryLink(link, old *x509.Certificate, now time.Time) error {
 		return err
 	}
 	if _, flaw := certs.Verify(append(certs.Parse(pair), link), certs.Demand{CAs: certs.Chain{old}, Usage: l.usage(), Now: now}); flaw != nil {
-		return fmt.Errorf("the old CA may not sign another CA, for example because its path length is 0 (%v): replace it by hand (docs/certificates.md, Replace the CA by hand)", flaw.Cause)
+		return fmt.Errorf("the old CA may not sign another CA, for example because its path length is 0 (%v): replace it by hand (docs/tls.md, Replace the CA by hand)", flaw.Cause)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ new backups for the first key. The earlier keys stay, so the old backups remain 
 
 The command creates the file or the parameter if it does not exist. For --parameter, it needs
 AWS credentials that may describe, read and overwrite the parameter, and use its KMS key.
-docs/encryption.md has all steps.`,
+'quorumd docs backups encrypt-the-backups' has all steps.`,
 		Example: `  quorumd backup new-key --dir etcd
   quorumd backup new-key --file /etc/quorumd/backup.key
   quorumd backup new-key --parameter /quorumd/etcd/backup-key --region eu-central-1`,

@@ -49,7 +49,7 @@ func newPlainPruner(ctx context.Context, a *cli.App, f pruneFlags) (p plainPrune
 		p.stores = append(p.stores, store)
 	}
 	if len(p.stores) == 0 {
-		return p, cli.Mistake("this node does not encrypt the backups in %s, and knows no former store: turn encryption on (docs/encryption.md), or name a former store with --url", cfg.Backup.URL)
+		return p, cli.Mistake("this node does not encrypt the backups in %s, and knows no former store: turn encryption on (docs/backups.md, Encrypt the backups), or name a former store with --url", cfg.Backup.URL)
 	}
 	p.cluster, err = clusterToPrune(ctx, a, f)
 	return p, err
@@ -107,7 +107,7 @@ func prunePlain(ctx context.Context, a *cli.App, f pruneFlags) error {
 	}
 	for _, left := range plans {
 		unread = errors.Join(unread, fmt.Errorf("%s still has plain files: run 'quorumd backup now' and 'quorumd verify', and repeat this command; "+
-			"for those that stay, see docs/encryption.md, Remove the plain backups", left.URL))
+			"for those that stay, see docs/backups.md, Remove the plain backups", left.URL))
 	}
 	if unread == nil {
 		a.UI.Say("No plain backup is left.")

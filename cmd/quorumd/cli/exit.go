@@ -10,7 +10,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// Exit codes. The root command's help documents these codes, and scripts depend on them.
+// Exit codes. docs/metrics.md lists them, and scripts depend on them.
 const (
 	ExitOK          = 0 // done
 	ExitFailed      = 1 // any other error

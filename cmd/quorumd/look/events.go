@@ -25,7 +25,7 @@ backups failed. Each event has its cause and its outcome. The oldest is first.
 
 Each member shows the same events, also those from before its own start. While etcd is down,
 or the agent does not run, the command shows what this node knows, with a warning.
-'quorumd docs events' lists the kinds and the causes.`,
+'quorumd docs operate events' lists the kinds and the causes.`,
 		Example: `  quorumd events --since 12h
   quorumd events --since 2026-12-27T08:00Z --output json`,
 		Args: cobra.NoArgs,

@@ -22,35 +22,22 @@ import (
 )
 
 func EtcdctlCommand(a *cli.App) *cobra.Command {
-	return runsEtcdctl(a, nodesEtcdctl, &cobra.Command{
+	cmd := &cobra.Command{
+		Use:   "etcdctl ARGUMENTS",
 		Short: "Run etcd's own client, with the agent's certificate and user",
-		Long: `Run etcdctl as root on a node, without setting it up. The program comes from the directory or the
-container of this node's etcd, or else from PATH. The agent need not run.`,
-		Example: `  quorumd etcdctl member list -w table
-  quorumd etcdctl endpoint health`,
-	})
-}
-
-func KubeadmEtcdctlCommand(a *cli.App) *cobra.Command {
-	return runsEtcdctl(a, podsEtcdctl, &cobra.Command{
-		Short: "Run the etcdctl of etcd's pod, with the agent's certificate",
-		Long: `Run etcdctl on a node of the control plane, where kubeadm does not install it. The program comes
-from the container of this node's etcd, or else from PATH. It runs on the host, so a saved
-snapshot is there, too. The API server need not work.`,
-		Example: `  quorumd kubeadm etcdctl member list -w table
-  quorumd kubeadm etcdctl endpoint status --cluster -w table`,
-	})
-}
-
-// runsEtcdctl completes a command that hands its arguments to etcdctl.
-func runsEtcdctl(a *cli.App, prepare func(ctx context.Context, a *cli.App, args []string) (*exec.Cmd, error), cmd *cobra.Command) *cobra.Command {
-	cmd.Use, cmd.DisableFlagParsing, cmd.DisableFlagsInUseLine = "etcdctl ARGUMENTS", true, true
-	cmd.Long += `
+		Long: `Run etcdctl as root on a node, without setting it up. The program comes from the directory, the
+container or the pod of this node's etcd, or else from PATH. It runs on the host, so a saved
+snapshot is there, too. It needs neither the agent nor the API server of Kubernetes.
 
 All arguments except a first --config go to etcdctl, and the exit code is that of etcdctl. It
 connects to this node's member with the agent's credentials, unless its flags or ETCDCTL_ENDPOINTS
 say otherwise. It uses no proxy. Nothing checks the command for you: it can delete each key, and
-remove each member.`
+remove each member.`,
+		Example: `  quorumd etcdctl member list -w table
+  quorumd etcdctl endpoint status --cluster -w table`,
+		DisableFlagParsing:    true,
+		DisableFlagsInUseLine: true,
+	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 1 && args[0] == "--config" { // quorumd's own flag, which etcdctl does not have
 			a.ConfigPath, args = args[1], args[2:]
@@ -60,7 +47,7 @@ remove each member.`
 		if len(args) == 0 || args[0] == "--help" || args[0] == "-h" {
 			return cmd.Help()
 		}
-		program, err := prepare(cmd.Context(), a, args)
+		program, err := nodesEtcdctl(cmd.Context(), a, args)
 		if err != nil {
 			return err
 		}
@@ -74,20 +61,20 @@ remove each member.`
 	return cmd
 }
 
-func podsEtcdctl(ctx context.Context, a *cli.App, args []string) (*exec.Cmd, error) {
-	node, _, err := a.ControlPlaneNode(&cli.ControlPlaneFlags{Dir: controlplane.DefaultDir})
-	if err != nil {
-		return nil, err
-	}
-	return node.Etcdctl(ctx, args, a.Environ)
-}
-
 // nodesEtcdctl asks neither the agent nor the platform, because an operator needs it when they fail.
 func nodesEtcdctl(ctx context.Context, a *cli.App, args []string) (*exec.Cmd, error) {
 	if _, _, err := config.Load(a.ConfigPath, a.Environ); errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 		return nil, cli.UsageError{Err: err} // the defaults can lead to another cluster
 	}
+	if err := a.AwaitsSetup(); err != nil {
+		return nil, err
+	}
 	cfg := a.RunningConfig()
+	if manifest := a.SourceManifest(); manifest != "" && cfg.Etcd.HasOwner() {
+		if pod, err := controlplane.ReadNode(manifest, cfg); err == nil { // it can be newer than the configuration
+			return pod.Etcdctl(ctx, args, a.Environ)
+		}
+	}
 	saved, err := record.Store{Dir: cfg.StateDir}.Load() // a damaged file only has no endpoints
 	if errors.Is(err, fs.ErrPermission) {
 		return nil, fmt.Errorf("%w; run the command as root", err)

@@ -29,7 +29,7 @@ After a crash or another unplanned absence, a voter must first serve for five mi
 With --all, the agents restart each member for which 'quorumd status' shows a pending change,
 one after the other, and the leader last. The next member follows when the last one has served
 for ten seconds, with all its links. The first failure stops the change. To turn on TLS, each
-member restarts more than once ('quorumd docs turn-on-tls').
+member restarts more than once ('quorumd docs tls turn-on-tls').
 
 The agent refuses a version that cannot run in the cluster. If etcd does not start with a
 change, or does not serve, the agent starts it again as it has last served, where that is

@@ -22,7 +22,7 @@ func warnBeforeRound(a *cli.App, s peer.Status) {
 	// Only this node's goal is certain, because another agent's report can be from before its restart.
 	if all[s.Instance].Goal == model.TLSOnly && all.Some(func(t model.TLSState) bool { return t.Runs == model.TLSPeers }) {
 		a.UI.Say("warning: this round locks out each client without TLS. The agents cannot see which addresses still connect that way, because etcd does not report it.")
-		a.UI.Say("To stop, run '%s'. To find such clients, read 'quorumd docs turn-on-tls'.", model.CancelCommand)
+		a.UI.Say("To stop, run '%s'. To find such clients, read 'quorumd docs tls turn-on-tls'.", model.CancelCommand)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 func KubeadmCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "kubeadm",
-		Short: "Restore the etcd of kubeadm, list the files that a new machine needs, or run etcdctl",
+		Short: "Restore the etcd of kubeadm, or list the files that a new machine needs",
 		Long: `These commands are for a node on which 'quorumd setup-kubeadm' has run. They take etcd's name,
 URLs and directory from its manifest. None of them stops or starts a pod. You do that by moving
 the manifests to /etc/kubernetes/stopped, and back.
@@ -37,10 +37,12 @@ docs/kubernetes.md has the whole commands, and the steps for a new machine.`,
   quorumd kubeadm files`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return cli.UsageError{Err: errors.New("a subcommand is required: prepare, restore, wait, files or etcdctl; to set up the agent, run: quorumd setup-kubeadm")}
+			return cli.UsageError{Err: errors.New("a subcommand is required: prepare, restore, wait or files; to set up the agent, run: quorumd setup-kubeadm")}
 		},
 	}
-	cmd.AddCommand(kubeadmPrepareCommand(a), kubeadmRestoreCommand(a), kubeadmWaitCommand(a), kubeadmFilesCommand(a), maintain.KubeadmEtcdctlCommand(a))
+	etcdctl := maintain.EtcdctlCommand(a)
+	etcdctl.Hidden = true // the manual of 2a3e840c teaches it under this name
+	cmd.AddCommand(kubeadmPrepareCommand(a), kubeadmRestoreCommand(a), kubeadmWaitCommand(a), kubeadmFilesCommand(a), etcdctl)
 	return cmd
 }
 

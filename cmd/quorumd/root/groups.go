@@ -15,27 +15,32 @@ import (
 
 // addCommands adds all commands, in the groups that the help shows.
 func addCommands(a *cli.App, root *cobra.Command) {
-	group := func(title string, commands ...*cobra.Command) {
-		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
-		for _, cmd := range commands {
-			cmd.GroupID = title
-		}
-		root.AddCommand(commands...)
-	}
-	const lookAt, setUp = "Look at the cluster", "Set up"
-	group(lookAt, look.StatusCommand(a), look.HealthCommand(a), look.EventsCommand(a), look.TopCommand(a), look.DoctorCommand(a), look.ExplainCommand(a), look.DocsCommand(a), look.VerifyCommand(a), look.ConfigCommand(a), look.VersionCommand(a))
-	group("Maintain it", backups.BackupCommand(a), maintain.DefragCommand(a), maintain.RebootCommand(a), maintain.LockCommand(a), maintain.PauseCommand(a), maintain.ResumeCommand(a),
-		refusedWithOwner(a, maintain.RestartCommand(a)), maintain.CancelCommand(a), refusedWithOwner(a, maintain.RemoveCommand(a)), maintain.AccessCommand(a), maintain.CertificateCommand(a), maintain.CACommand(a), maintain.EtcdctlCommand(a))
 	withGuide := func(cmd *cobra.Command) *cobra.Command {
 		cmd.Long += "\n\n" + whichRepair
 		return refusedWithOwner(a, cmd)
 	}
-	group("Repair it", withGuide(repair.RejoinCommand(a)), withGuide(repair.RecoverCommand(a)), withGuide(repair.RestoreCommand(a)), repair.KubeadmCommand(a), refusedWithOwner(a, repair.ForceElectionCommand(a)), repair.ForgetCommand(a), repair.AcceptLossCommand(a))
-	group(setUp, setup.InitCommand(a), setup.SetupKubeadmCommand(a), refusedWithOwner(a, setup.HandOverCommand(a)), withGuide(repair.BootstrapCommand(a)), setup.CloudConfigCommand(a), setup.MonitoringCommand(a), setup.UninstallCommand(a))
-	group("Called by systemd", service.AgentCommand(a), service.GuardCommand(a), service.WaitLeaveCommand(a))
-	root.SetHelpCommandGroupID(lookAt)
-	root.SetCompletionCommandGroupID(setUp)
-	root.AddCommand(service.RebuildCommand(a), service.CopyDatabaseCommand(), manualCommand(a)) // hidden
+	groups := []helpGroup{
+		{"Start here", []*cobra.Command{setup.InitCommand(a), setup.SetupKubeadmCommand(a), look.StatusCommand(a), look.DoctorCommand(a), look.DocsCommand(a)}},
+		{"Look closer", []*cobra.Command{look.ExplainCommand(a), look.EventsCommand(a), look.TopCommand(a), look.VerifyCommand(a), look.HealthCommand(a), look.ConfigCommand(a)}},
+		{"Maintain the cluster", []*cobra.Command{
+			backups.BackupCommand(a), maintain.EtcdctlCommand(a), maintain.AccessCommand(a), maintain.CertificateCommand(a), maintain.CACommand(a),
+			maintain.RebootCommand(a), maintain.PauseCommand(a), maintain.ResumeCommand(a), maintain.LockCommand(a),
+			refusedWithOwner(a, maintain.RestartCommand(a)), maintain.DefragCommand(a), maintain.CancelCommand(a), refusedWithOwner(a, maintain.RemoveCommand(a)),
+		}},
+		{"Repair it", []*cobra.Command{
+			withGuide(repair.RestoreCommand(a)), repair.KubeadmCommand(a), withGuide(repair.RecoverCommand(a)), withGuide(repair.RejoinCommand(a)),
+			refusedWithOwner(a, repair.ForceElectionCommand(a)), repair.ForgetCommand(a), repair.AcceptLossCommand(a),
+		}},
+		{"Set it up", []*cobra.Command{
+			withGuide(repair.BootstrapCommand(a)), refusedWithOwner(a, setup.HandOverCommand(a)), setup.MonitoringCommand(a), setup.CloudConfigCommand(a), setup.UninstallCommand(a),
+		}},
+	}
+	for _, g := range groups {
+		root.AddCommand(g.commands...)
+	}
+	setHelp(root, groups)
+	root.AddCommand(look.VersionCommand(a), service.AgentCommand(a), service.GuardCommand(a), service.WaitLeaveCommand(a)) // in furtherHelp
+	root.AddCommand(service.RebuildCommand(a), service.CopyDatabaseCommand(), manualCommand(a))                            // hidden
 }
 
 // whichRepair ends the help of the four commands that are easily confused.

@@ -34,7 +34,7 @@ func manualPage(root *cobra.Command, version string) string {
 	m.paragraph(".SH SYNOPSIS", root.Name()+" COMMAND [flags]")
 	m.lines(".SH DESCRIPTION", root.Long)
 	m.lines(".SH OPTIONS", root.PersistentFlags().FlagUsagesWrapped(manualWidth))
-	m.lines(".SH EXAMPLES", root.Example)
+	m.paragraph(".SH EXIT STATUS", "0 after a success. "+exitCodesHelp)
 	m.WriteString(".SH COMMANDS\n")
 	m.commands(root)
 	m.lines(".SH FILES", config.DefaultPath+"\n  the configuration\n"+config.Default().StateDir+"\n  the saved state of the agent")

@@ -11,7 +11,7 @@ import (
 
 // withoutJSON lists the commands whose output is a file or belongs to another program, and those that systemd calls.
 var withoutJSON = []string{
-	"access grant", "certificate", "cloud-config", "config from-locksmith", "docs", "etcdctl", "kubeadm etcdctl",
+	"access grant", "certificate", "cloud-config", "config from-locksmith", "docs", "etcdctl",
 	"monitoring dashboard", "monitoring prometheus-rule", "monitoring rules", "monitoring scrape",
 	"agent", "guard", "wait-leave",
 }

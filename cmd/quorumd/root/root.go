@@ -64,34 +64,9 @@ func Command(a *cli.App) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "quorumd",
 		Short: "Run etcd safely on AWS, on your own machines, or next to kubeadm",
-		Long: `quorumd is an agent that runs next to each member of an etcd cluster: in an EC2 Auto Scaling
-group, on a fixed list of machines, or on the control plane of kubeadm. It lets only one node
-at a time leave or reboot, makes backups, and says what is wrong and what to do.
-
-'quorumd agent' is the daemon, a systemd service. Most other commands connect to the agent
-of this node through the socket /run/quorumd/quorumd.sock, so they need root.
-
-The manual is part of this program. If a message names a page such as docs/runbook.md,
-'quorumd docs docs/runbook.md' prints it.
-
-Exit codes:
-  0  done
-  1  failed
-  2  invalid usage or configuration; nothing was changed
-  3  the agent cannot be reached
-  4  the agent refused the request; the message contains the reason
-  5  quorumd status: the cluster is not ok; quorumd verify: the data differs
-  6  backup, top, restore --dry-run, kubeadm prepare, access revoke: done, but the result is
-     incomplete; the message says what is missing
-'quorumd health' has its own codes.`,
-		Example: `  quorumd status              # the state of the cluster, what to do, and all members
-  quorumd explain AwaitLock   # meaning of a reason, and what to do
-  quorumd docs runbook        # what to type if etcd is down or at risk
-  quorumd doctor              # why this node cannot join, serve or leave
-  quorumd backup list         # the backups that you can restore
-  quorumd backup deletions    # find a mistaken delete, and the command that undoes it
-  quorumd reboot --reason ... # reboot this machine when it holds the lock
-  quorumd init etcd --nodes a=10.0.0.1,b=10.0.0.2,c=10.0.0.3   # write a new deployment`,
+		Long: `quorumd is an agent next to each member of an etcd cluster. It adds and removes members, reboots
+one machine at a time, makes backups, and says what is wrong. Run most commands on a node, as root.
+If etcd is down, run 'quorumd status', and read 'quorumd docs runbook'.`,
 		Version:       cli.DescribeBuild(a.Program.Build()),
 		SilenceUsage:  true,
 		SilenceErrors: true,

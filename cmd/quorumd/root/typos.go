@@ -1,6 +1,7 @@
 package root
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,13 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model/nearest"
 )
+
+// otherToolsWords answers the commands that users know from other tools. The nearest spelling would mislead them.
+var otherToolsWords = map[string]string{
+	"quorumd snapshot":       "; to make a backup, run 'quorumd backup now'; to write one to a file, 'quorumd backup export'; to restore one, 'quorumd restore'",
+	"quorumd backup restore": "; to replace all data, run 'quorumd restore'; to get deleted keys back, 'quorumd backup undelete'",
+	"quorumd upgrade":        "; install the new quorumd or etcd as 'quorumd docs upgrade' shows; 'quorumd restart' then applies a new etcd",
+}
 
 // findCommand returns the command that a command line selects. It returns an error if the line
 // continues with a word that is no subcommand. cobra itself checks only the first word. After a
@@ -36,7 +44,7 @@ func findCommand(root *cobra.Command, args []string) (*cobra.Command, error) {
 			names = append(names, sub.Name())
 		}
 	}
-	hint := nearest.Hint(word, names)
+	hint := cmp.Or(otherToolsWords[cmd.CommandPath()+" "+word], nearest.Hint(word, names))
 	if hint == "" {
 		hint = "; the commands are " + strings.Join(names, ", ")
 	}

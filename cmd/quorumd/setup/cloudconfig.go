@@ -63,7 +63,7 @@ it reads with the role of the instance. Without --binary-url, the machines downl
 release as this binary. The machines must then have the architecture of this binary.
 
 --own adds your own part of each machine. You can also merge the output into your user data
-instead. With cloud-init, make it the last part. 'quorumd docs own-files' shows both ways.
+instead. With cloud-init, make it the last part. 'quorumd docs install add-quorumd-to-your-user-data' shows both ways.
 
 For a new cluster, 'quorumd init' writes a complete deployment.`,
 		Example: `  quorumd cloud-config --format ignition --config quorumd.yaml \

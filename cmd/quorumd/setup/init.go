@@ -42,7 +42,7 @@ cannot work, and warns if it cannot be sure.
 
 In both cases, monitoring/ has the scrape jobs and the alerts for Prometheus, and a dashboard.
 Each node also gets what you add to the directory: your Ignition file own.ign, the agent's
-variables in agent.env, and files/ for /etc/quorumd. 'quorumd docs own-files' has examples.
+variables in agent.env, and files/ for /etc/quorumd. 'quorumd docs install add-your-own-files' has examples.
 
 The agent's binary decides the architecture of the nodes, and init prints it. For arm64, run
 'GOARCH=arm64 make build', and add --binary bin/quorumd-linux-arm64. A cluster in AWS cannot

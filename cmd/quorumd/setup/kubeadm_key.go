@@ -33,7 +33,7 @@ func withEncryption(ctx context.Context, a *cli.App, text []byte, dryRun bool) (
 		return text, err
 	}
 	if _, err := os.Lstat(path); err == nil && a.SourceManifest() == "" {
-		return nil, cli.Mistake("this command has not written %s, so it does not change it: set backup.encryption.key_file yourself (docs/encryption.md, Turn it on)", path)
+		return nil, cli.Mistake("this command has not written %s, so it does not change it: set backup.encryption.key_file yourself (docs/backups.md, Encrypt the backups)", path)
 	}
 	return text, ensureBackupKey(ctx, a, backupkey.File(key), c.Backup.URL)
 }
@@ -52,7 +52,7 @@ func ensureBackupKey(ctx context.Context, a *cli.App, key backupkey.File, url st
 		return fmt.Errorf("look for backups that already have a key: %w", err)
 	}
 	if encrypted > 0 {
-		return cli.Mistake("%s already has encrypted backups: put their key into %s, and repeat this command; if it is lost, see docs/encryption.md, Restore with another key", url, key)
+		return cli.Mistake("%s already has encrypted backups: put their key into %s, and repeat this command; if it is lost, see docs/backups.md, Restore with another key", url, key)
 	}
 	if err = durable.MkdirAll(filepath.Dir(string(key)), 0o755); err == nil {
 		_, err = backupkey.Renew(ctx, key)

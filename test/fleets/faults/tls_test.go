@@ -102,7 +102,7 @@ func (w *world) awaitCertificate(h *processhosts.Host, serverURL, pair string) e
 	})
 }
 
-// newAuthority replaces the CA in the three steps that docs/certificates.md describes. It
+// newAuthority replaces the CA in the three steps that docs/tls.md describes. It
 // restarts each etcd once, because etcd reads the CA files only at its start.
 func newAuthority(w *world) error {
 	must(w.AddAuthority())

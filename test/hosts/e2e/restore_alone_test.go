@@ -34,7 +34,7 @@ WantedBy=multi-user.target
 `
 
 // TestRestoreWithoutAgent restores snapshots on three machines that have neither AWS nor the
-// agent. It follows the steps of docs/recovery.md.
+// agent. It follows the steps of docs/restore.md.
 func TestRestoreWithoutAgent(t *testing.T) {
 	t.Parallel()
 	all := startPlainCluster(t)
