@@ -20,7 +20,7 @@ import (
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
-// soakScenes each begin with a settled cluster. docs/testing.md lists them.
+// soakScenes each begin with a settled cluster. So each page has one cause.
 var soakScenes = map[string]func(*soak, context.Context){
 	"update":   (*soak).slowUpdate,
 	"spot":     (*soak).spotAndReplacement,
