@@ -11,18 +11,19 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/test/world/fakeaws"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 var disputeSuite = suite{name: "all nodes lost in a dispute", waits: true, cfg: func(c *processhosts.Config) { copiesFile()(c); withLog(c) }, scenarios: []scenario{
 	{name: "without a confirmed backup", within: 5 * time.Minute, run: lostWithOnlyCopies},
 	{name: "with a confirmed backup", within: 5 * time.Minute, run: lostWithConfirmedBackup},
+	{name: "all but the wrong one, by Spot interruptions", within: 6 * time.Minute, run: onlyWrongCopyStays},
 }}
 
-// dispute changes a value on the node that makes the backups, while no member is a witness. That node then makes a
+// dispute changes a value on a node, while no member is a witness. That node then makes a
 // backup, and the clients write more. It returns the copies, one of them with the right value, and all written keys.
-func (w *world) dispute(whileStopped func()) (copies map[string]string, right string, keys map[string]int64) {
-	wrong := w.awaitStoredLog()
+func (w *world) dispute(wrong *processhosts.Host, whileStopped func()) (copies map[string]string, right string, keys map[string]int64) {
 	w.withoutAgents(func() {
 		w.changeValue(wrong, wrongValue)
 		for _, h := range w.Hosts() {
@@ -64,7 +65,7 @@ func namesAll(out string, copies map[string]string) error {
 func lostWithOnlyCopies(w *world) error {
 	w.writePrecious()
 	old := w.clusterID()
-	copies, right, keys := w.dispute(func() { must(os.RemoveAll(w.storePath("snapshots"))) })
+	copies, right, keys := w.dispute(w.awaitStoredLog(), func() { must(os.RemoveAll(w.storePath("snapshots"))) })
 	h := w.loseAll()[0]
 	w.AllowNewCluster()
 	for _, command := range []string{"recover --yes", "restore --latest --yes", "backup export --latest " + filepath.Join(w.Dir(), "no.db")} {
@@ -88,11 +89,37 @@ func lostWithConfirmedBackup(w *world) error {
 		}
 		return nil
 	}))
-	copies, _, keys := w.dispute(func() {})
+	copies, _, keys := w.dispute(w.awaitStoredLog(), func() {})
 	h = w.loseAll()[0]
 	w.AllowNewCluster()
 	must(namesAll(get(w.runRecover(h)), copies))
 	w.revision()
+	must(w.hasKeys(keys))
+	w.startWriter()
+	return errors.Join(w.awaitSuccessor(old), w.awaitRepair())
+}
+
+// onlyWrongCopyStays lets the cluster grow again from its last voter. The operator must still have the choice, without
+// the loss of a write.
+func onlyWrongCopyStays(w *world) error {
+	w.writePrecious()
+	wrong, old := w.awaitStoredLog(), w.clusterID()
+	_, right, _ := w.dispute(wrong, func() {})
+	w.startWriter()
+	for _, h := range w.Hosts() {
+		if h.ID != wrong.ID {
+			must(w.Cloud.InterruptSpot(h.ID, 20*time.Second))
+			get(w.awaitEvent(fakeaws.BecameShuttingDown, h.ID))
+		}
+	}
+	get(w.Settle(w.ctx))
+	must(errors.Join(w.hasValue(wrongValue, w.Hosts()...), w.awaitWrites(w.writer.Acked()+20)))
+	w.writer.Stop()
+	keys := w.writtenKeys()
+	w.awaitStoredLog()
+	h := w.loseAll()[0]
+	w.AllowNewCluster()
+	get(w.restore(h, right, "--latest"))
 	must(w.hasKeys(keys))
 	w.startWriter()
 	return errors.Join(w.awaitSuccessor(old), w.awaitRepair())
