@@ -20,6 +20,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/etcd/logentry"
+	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 	"github.com/quorumd/quorumd/test/world/s3proc"
 )
@@ -98,10 +100,14 @@ func extendLog(ctx context.Context, dir string, segments int) error {
 	if err != nil {
 		return err
 	}
+	applied, err := lastInSnapshot(ctx, store, ids[0])
+	if err != nil {
+		return err
+	}
 	w, err := store.AppendLog(r, 1, "")
 	last, values := r.End.Last, newObjects(1)
-	// The snapshot can have entries that the log has not got yet, and a replay would skip a write with such an index.
-	for end := last.Index + 100; last.Index < end && err == nil; {
+	// Entries that write nothing reach the store only with the next write, so their indexes are taken.
+	for last.Index < applied && err == nil {
 		last.Index++
 		_, err = w.Add(logentry.Entry{Index: last.Index, Term: last.Term, Read: time.Now()})
 	}
@@ -114,6 +120,24 @@ func extendLog(ctx context.Context, dir string, segments int) error {
 		err = errors.Join(err, w.Flush(ctx))
 	}
 	return err
+}
+
+// lastInSnapshot returns the index of the last entry in the newest snapshot of a cluster.
+func lastInSnapshot(ctx context.Context, store *backup.Store, id model.ClusterID) (uint64, error) {
+	b, err := store.Newest(ctx, id)
+	if err != nil {
+		return 0, err
+	}
+	f, err := os.CreateTemp(memoryDir, "week")
+	if err != nil {
+		return 0, err
+	}
+	defer os.Remove(f.Name()) // ignore the error, because the figures are still right
+	if err := errors.Join(store.Download(ctx, b, f), f.Close()); err != nil {
+		return 0, err
+	}
+	c, err := rebuild.Describe(ctx, f.Name(), true)
+	return c.Applied, err
 }
 
 // copyToBucket stores the files of a directory below the prefix week.
