@@ -34,6 +34,7 @@ func startOwnersCluster(t *testing.T, size byte) closedLab {
 	})
 	startEtcd(l.all, "QUOTA_BACKEND_BYTES=3000000000", "WAL_DIR=/srv/etcd/wal", "INITIAL_CLUSTER_STATE=new")
 	for _, m := range l.all {
+		m.await("systemctl is-active etcd") // an etcd that is stopped before it has saved its members never gets a leader
 		m.run(`echo 'DAEMON_ARGS=--snapshot-count 4711' >>/etc/default/etcd; systemctl restart --no-block etcd`)
 	}
 	for _, m := range l.all {
@@ -184,6 +185,14 @@ func TestHandOver(t *testing.T) {
 	m.run("systemctl restart quorumd")
 	m.await(fmt.Sprintf("%s | grep -x ETCD_QUOTA_BACKEND_BYTES=%d || { quorumd restart; false; }", etcdVariables, 4<<30))
 	m.await("etcdctl member list | grep -w node0 && quorumd status | grep '1 of 1'")
+
+	t.Log("a change that the guard refuses has a fallback, too")
+	l.must(m.WriteFile(etcdDropIns+"override.conf", []byte("[Service]\nEnvironment=QUORUMD_SYSTEMD_BOOT_ID_FILE=/none\n"), 0o644))
+	m.run("systemctl daemon-reload")
+	if out, err := (caLab{l.staticCluster, m}).long(m, "quorumd restart"); !strings.Contains(out, "(the guard refuses its start), and was started as before") {
+		t.Fatalf("want a fallback, got %v", err)
+	}
+	m.await("etcdctl put key value")
 }
 
 // TestHandOverClosed hands over a member with its own certificates, and then puts its file without TLS back.
