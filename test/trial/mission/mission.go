@@ -81,7 +81,7 @@ func (m *Mission) verify(ctx context.Context) (writes mailbox.Reply, err error) 
 	if err := m.settle(ctx, plan.Size); err != nil {
 		return writes, err
 	}
-	err = until(ctx, "the client to write and read", func(ctx context.Context) (err error) {
+	err = m.until(ctx, "the client to write and read", func(ctx context.Context) (err error) {
 		writes, err = m.box.Ask(ctx, mailbox.Request{Kind: mailbox.Check})
 		return err
 	})
@@ -91,7 +91,7 @@ func (m *Mission) verify(ctx context.Context) (writes mailbox.Reply, err error) 
 	case writes.Lost != "":
 		return writes, errors.New(writes.Lost)
 	}
-	return writes, until(ctx, "the journals", m.follow)
+	return writes, m.until(ctx, "the journals", m.follow)
 }
 
 // Versions returns what the nodes run, as far as it is known.
@@ -130,12 +130,17 @@ func (m *Mission) followers() []string {
 const pollEvery = 5 * time.Second
 
 // until repeats ok until it succeeds. Its error has that of the last attempt that the end of ctx has not cut short.
-func until(ctx context.Context, what string, ok func(context.Context) error) error {
+func (m *Mission) until(ctx context.Context, what string, ok func(context.Context) error) error {
 	var last error
+	logged := time.Now()
 	err := fleetcheck.Until(ctx, pollEvery, what, func(ctx context.Context) error {
 		err := ok(ctx)
 		if ctx.Err() == nil || last == nil {
 			last = err
+		}
+		if err != nil && time.Since(logged) > time.Minute {
+			logged = time.Now()
+			m.logf("waiting for %s: %v", what, last)
 		}
 		return err
 	})

@@ -50,7 +50,7 @@ func (s status) leader() string {
 // settle waits until the group has only size instances, all in service, and each has a healthy voter.
 // None of them can be in gone.
 func (m *Mission) settle(ctx context.Context, size int, gone ...string) error {
-	return until(ctx, fmt.Sprintf("%d healthy members", size), func(ctx context.Context) error {
+	return m.until(ctx, fmt.Sprintf("%d healthy members", size), func(ctx context.Context) error {
 		instances, err := m.instances(ctx)
 		if err != nil {
 			return err
@@ -130,7 +130,7 @@ func (m *Mission) readJSON(ctx context.Context, script, node string, value any) 
 
 // awaitEvents waits until each of the nodes has completed an event of this kind and cause. It returns them, the oldest first.
 func (m *Mission) awaitEvents(ctx context.Context, kind events.Kind, cause events.Cause, nodes ...string) (found []events.Event, err error) {
-	err = until(ctx, fmt.Sprintf("the event %s with the cause %s on %v", kind, cause, nodes), func(ctx context.Context) error {
+	err = m.until(ctx, fmt.Sprintf("the event %s with the cause %s on %v", kind, cause, nodes), func(ctx context.Context) error {
 		var all struct{ Events []events.Event }
 		if err := m.readJSON(ctx, "quorumd events --output json", m.followers()[0], &all); err != nil {
 			return err

@@ -59,7 +59,7 @@ func (m *Mission) start(ctx context.Context) error {
 func (m *Mission) replace(ctx context.Context) error {
 	old := m.status.leader()
 	m.logf("terminate %s through its group", old)
-	err := whenIdle(ctx, func() error {
+	err := m.whenIdle(ctx, func() error {
 		_, err := m.groups.TerminateInstanceInAutoScalingGroup(ctx,
 			&autoscaling.TerminateInstanceInAutoScalingGroupInput{InstanceId: &old, ShouldDecrementDesiredCapacity: aws.Bool(false)})
 		return err
@@ -83,15 +83,15 @@ func (m *Mission) resize(ctx context.Context) error {
 
 func (m *Mission) setCapacity(ctx context.Context, n int32) error {
 	m.logf("set the desired capacity to %d", n)
-	return whenIdle(ctx, func() error {
+	return m.whenIdle(ctx, func() error {
 		_, err := m.groups.SetDesiredCapacity(ctx, &autoscaling.SetDesiredCapacityInput{AutoScalingGroupName: &m.spec.Name, DesiredCapacity: &n})
 		return err
 	})
 }
 
 // whenIdle repeats a change while the group refuses it because of an earlier activity.
-func whenIdle(ctx context.Context, change func() error) (err error) {
-	busy := until(ctx, "the group to accept a change", func(context.Context) error {
+func (m *Mission) whenIdle(ctx context.Context, change func() error) (err error) {
+	busy := m.until(ctx, "the group to accept a change", func(context.Context) error {
 		if err = change(); errors.As(err, new(*groups.ScalingActivityInProgressFault)) {
 			return err
 		}
@@ -156,7 +156,7 @@ func (m *Mission) lose(ctx context.Context, nodes ...string) error {
 	if err := m.settle(ctx, plan.Size, nodes...); err != nil {
 		return err
 	}
-	return until(ctx, "the agents to delete the volumes of the lost nodes", func(ctx context.Context) error {
+	return m.until(ctx, "the agents to delete the volumes of the lost nodes", func(ctx context.Context) error {
 		out, err := m.ec2.DescribeVolumes(ctx, &ec2.DescribeVolumesInput{Filters: []types.Filter{
 			{Name: aws.String("tag:" + model.VolumesTagKey), Values: []string{m.spec.Name}}}})
 		if err != nil {
@@ -198,7 +198,7 @@ func (m *Mission) scaleToZero(ctx context.Context) error {
 	if err := m.setCapacity(ctx, 0); err != nil {
 		return err
 	}
-	err := until(ctx, "an empty group", func(ctx context.Context) error {
+	err := m.until(ctx, "an empty group", func(ctx context.Context) error {
 		instances, err := m.instances(ctx)
 		if err == nil && len(instances) > 0 {
 			return describe(instances)

@@ -34,7 +34,7 @@ func (m *Mission) login(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
-	if err := until(ctx, "a session on "+m.nodes[0], m.trySession); err != nil {
+	if err := m.until(ctx, "a session on "+m.nodes[0], m.trySession); err != nil {
 		return Flaw{err}
 	}
 	return nil
@@ -84,7 +84,7 @@ func (m *Mission) checkForUpdates(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 12*time.Minute)
 	defer cancel()
 	node := m.followers()[0]
-	if err := until(ctx, "a successful check for updates", func(ctx context.Context) error {
+	if err := m.until(ctx, "a successful check for updates", func(ctx context.Context) error {
 		_, err := m.run(ctx, script, node)
 		return err
 	}); err != nil {
