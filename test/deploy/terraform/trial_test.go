@@ -50,7 +50,7 @@ func TestTrialTerraform(t *testing.T) {
 	r.live(t, 1000)
 	screen, report := r.run(t.Context(), t, trial.ExitPassed)
 	checkHas(t, screen, "a VPC with", "of the type m7i.large")
-	checkHas(t, report, "The trial has passed.", "Terraform v1.", "aws-cli/2.")
+	checkHas(t, report, "The trial has passed.", "* quorumd: ", "Terraform v1.", "aws-cli/2.")
 	r.checkUnchanged(t)
 }
 

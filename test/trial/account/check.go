@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -18,9 +19,9 @@ import (
 )
 
 const (
-	// mostInstances are the members, one more node, and the client.
-	mostInstances = plan.Size + 2
-	quotaCode     = "L-1216C47A"
+	// neededInstances are the members, one more node, and the client. An update uses more only if the quota allows it.
+	neededInstances = plan.Size + 2
+	quotaCode       = "L-1216C47A"
 	// These are list prices in us-east-1. An instance also has disks and a public address.
 	dollarsPerVCPUHour, dollarsPerInstanceHour = 0.058, 0.013
 )
@@ -34,16 +35,19 @@ func (a *Account) Check(ctx context.Context) (offer plan.Offer, err error) {
 		return offer, err
 	}
 	offer = plan.Offer{Account: a.caller.AccountID, Versions: map[string]string{}}
-	programs := []string{"aws"}
-	if a.usesTerraform() {
-		programs = append(programs, "terraform")
+	if err := errors.Join(failure(os.Stat(a.spec.Agent)), failure(os.Stat(a.spec.Client))); err != nil {
+		return offer, err
 	}
-	for _, program := range programs {
-		version, err := a.output(ctx, program, "--version")
+	programs := map[string][2]string{"quorumd": {a.spec.Quorumd, "version"}, "aws": {"aws", "--version"}}
+	if a.usesTerraform() {
+		programs["terraform"] = [2]string{"terraform", "version"}
+	}
+	for name, command := range programs {
+		version, err := a.output(ctx, command[0], command[1])
 		if err != nil {
-			return offer, fmt.Errorf("the deployment needs the program %s: %w", program, err)
+			return offer, fmt.Errorf("the deployment needs the program %s: %w", name, err)
 		}
-		offer.Versions[program], _, _ = strings.Cut(version, "\n")
+		offer.Versions[name], _, _ = strings.Cut(version, "\n")
 	}
 	free, err := a.freeVCPUs(ctx)
 	offer.Versions["free vCPUs"] = strconv.Itoa(free)
@@ -55,9 +59,9 @@ func (a *Account) Check(ctx context.Context) (offer plan.Offer, err error) {
 		return offer, err
 	}
 	offer.Versions["instance type"] = a.spec.InstanceType
-	offer.DollarsPerHour = mostInstances * (float64(vCPUs)*dollarsPerVCPUHour + dollarsPerInstanceHour)
+	offer.DollarsPerHour = neededInstances * (float64(vCPUs)*dollarsPerVCPUHour + dollarsPerInstanceHour)
 	offer.Creates = []string{
-		fmt.Sprintf("at most %d instances of the type %s at a time, with their volumes", mostInstances, a.spec.InstanceType),
+		fmt.Sprintf("%d instances of the type %s with their volumes, and some more while nodes are replaced", plan.Size+1, a.spec.InstanceType),
 		"an Auto Scaling group, its launch template, a key pair, and five security groups",
 		"two roles, two buckets, a private zone, and SSM parameters below /quorumd/" + a.spec.Name,
 		"a KMS key, which AWS deletes only seven days after the trial, at no charge",
@@ -127,8 +131,8 @@ func (a *Account) checkType(ctx context.Context, name string, free int) (vCPUs i
 		return 0, errors.New("the trial needs a type for x86_64")
 	}
 	vCPUs = int(aws.ToInt32(out.InstanceTypes[0].VCpuInfo.DefaultVCpus))
-	if standardTypes.MatchString(name) && mostInstances*vCPUs > free {
-		return 0, fmt.Errorf("%d instances need %d vCPUs, but the quota %s of EC2 has only %d left", mostInstances, mostInstances*vCPUs, quotaCode, free)
+	if standardTypes.MatchString(name) && neededInstances*vCPUs > free {
+		return 0, fmt.Errorf("%d instances need %d vCPUs, but the quota %s of EC2 has only %d left", neededInstances, neededInstances*vCPUs, quotaCode, free)
 	}
 	return vCPUs, a.chooseZones(ctx, name)
 }

@@ -149,7 +149,7 @@ func (a *Account) launchClient(ctx context.Context) error {
 			SubnetId: &a.spec.Subnets[0], SecurityGroupIds: []string{a.loginGroup}, IamInstanceProfile: &ec2types.IamInstanceProfileSpecification{Name: &a.spec.Name},
 			MetadataOptions: &ec2types.InstanceMetadataOptionsRequest{HttpTokens: ec2types.HttpTokensStateRequired},
 			BlockDeviceMappings: []ec2types.BlockDeviceMapping{{DeviceName: aws.String("/dev/xvda"),
-				Ebs: &ec2types.EbsBlockDevice{Encrypted: aws.Bool(true), DeleteOnTermination: aws.Bool(true)}}},
+				Ebs: &ec2types.EbsBlockDevice{VolumeSize: aws.Int32(10), Encrypted: aws.Bool(true), DeleteOnTermination: aws.Bool(true)}}},
 			UserData:          aws.String(base64.StdEncoding.EncodeToString(fmt.Appendf(nil, clientScript, a.spec.AWS.Region, a.mailbox()))),
 			TagSpecifications: a.tags(ec2types.ResourceTypeInstance, ec2types.ResourceTypeVolume)})
 		if err == nil {

@@ -25,18 +25,23 @@ def policy_as_text(_, key):
 
 
 def complete(change_set, _):
-    """A change set also sets the outputs, the defaults, and what the deletion retains."""
+    """A change set also sets the outputs and the defaults."""
     resources = change_set.stack.resource_map
     change_set.stack.output_map = parsing.OutputMap(resources, change_set.template_dict, change_set.stack.stack_id)
     for name, parameter in change_set.template_dict["Parameters"].items():
         if name not in resources.input_parameters:
             resources.input_parameters[name] = parameter["Default"]
+
+
+def retain(change_set, _):
+    """moto would delete the bucket and the key together with their stack."""
     for resource in change_set.template_dict["Resources"].values():
         if resource.get("DeletionPolicy") == "RetainExceptOnCreate":
             resource["DeletionPolicy"] = "Retain"
 
 
 after(KmsBackend, "create_key", policy_as_text)
+after(models.ChangeSet, "__init__", retain)
 after(models.ChangeSet, "apply", complete)
 # AWS accepts a change set without changes.
 responses.CloudFormationResponse._validate_different_update = lambda *_: None
