@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
+	"github.com/aws/aws-sdk-go-v2/service/servicequotas"
 
 	"github.com/quorumd/quorumd/test/trial/plan"
 )
@@ -74,16 +75,12 @@ func (a *Account) Check(ctx context.Context) (offer plan.Offer, err error) {
 
 // freeVCPUs returns how much of the quota for standard On-Demand instances is not in use.
 func (a *Account) freeVCPUs(ctx context.Context) (int, error) {
-	words, err := a.cli(ctx, "service-quotas", "get-service-quota", "--service-code", "ec2", "--quota-code", quotaCode, "--query", "Quota.Value")
-	if err != nil {
-		return 0, err
-	}
-	quota, err := strconv.ParseFloat(strings.Join(words, ""), 64)
+	out, err := servicequotas.NewFromConfig(a.spec.AWS).GetServiceQuota(ctx, &servicequotas.GetServiceQuotaInput{ServiceCode: aws.String("ec2"), QuotaCode: aws.String(quotaCode)})
 	if err != nil {
 		return 0, err
 	}
 	running, err := a.instances(ctx, filter("instance-state-name", "pending", "running"))
-	free := int(quota)
+	free := int(aws.ToFloat64(out.Quota.Value))
 	for _, i := range running {
 		if i.InstanceLifecycle == "" && i.CpuOptions != nil && standardTypes.MatchString(string(i.InstanceType)) {
 			free -= int(aws.ToInt32(i.CpuOptions.CoreCount) * aws.ToInt32(i.CpuOptions.ThreadsPerCore))

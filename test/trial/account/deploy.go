@@ -67,10 +67,10 @@ func (a *Account) apply(ctx context.Context) error {
 	if a.usesTerraform() {
 		return a.terraform(ctx, "apply", "-auto-approve")
 	}
-	return a.withStackEvents(ctx, a.run(ctx, a.path(cloudconfig.DeployScript), "SecurityGroups="+a.loginGroup))
+	return a.run(ctx, a.path(cloudconfig.DeployScript), "SecurityGroups="+a.loginGroup)
 }
 
-// withStackEvents adds the reasons to an error, because the AWS CLI says only that a stack has failed.
+// withStackEvents adds the reasons to an error, because the AWS CLI says only that the deletion of a stack has failed.
 func (a *Account) withStackEvents(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil {
 		return err
