@@ -52,9 +52,9 @@ func TestSystemsTrial(t *testing.T) {
 	})
 }
 
-// TestSystemsTrialOnCoreOS runs the step that differs on Fedora CoreOS. The hosts have no Zincati.
+// TestSystemsTrialOnCoreOS runs the steps that can differ on Fedora CoreOS. The hosts have no Zincati.
 func TestSystemsTrialOnCoreOS(t *testing.T) {
-	if code, _ := (&labAccount{t: t}).runTrial("--system=fcos", "--steps=stuck"); code != trial.ExitPassed {
+	if code, _ := (&labAccount{t: t}).runTrial("--system=fcos", "--steps=doctor,stuck"); code != trial.ExitPassed {
 		t.Errorf("the trial has the exit code %d", code)
 	}
 }
@@ -70,19 +70,16 @@ func TestSystemsTrialFails(t *testing.T) {
 			_, err := f.Cloud.AddFault(fakeaws.Fault{Kind: fakeaws.AccessDenied, Service: "route53", Action: "ChangeResourceRecordSets"})
 			f.must(err)
 		}}}, "--steps=replace --step-limit=4m",
-			[]string{`FAILED in the step "start"`, "AWS has denied a call", "route53:ChangeResourceRecordSets", "## Journal of quorumd on i-"}},
+			[]string{`FAILED in the step "start"`, "AWS has denied a call", "route53:ChangeResourceRecordSets", "has logged a warning", "## Journal of quorumd on i-"}},
 		"refused launch": {labAccount{before: map[string]func(*Fleet){"resize": func(f *Fleet) { f.Cloud.RefuseLaunches(fakeaws.QuotaExceeded, 3) }}},
-			"--steps=resize --step-limit=4m", []string{`FAILED in the step "resize"`, fakeaws.QuotaExceeded}},
+			"--steps=resize --step-limit=3m", []string{`FAILED in the step "resize"`, fakeaws.QuotaExceeded}},
 		"missing image": {labAccount{image: "registry.example.com/etcd"}, "--step-limit=4m",
 			[]string{`FAILED in the step "deploy"`, "lookup registry.example.com", "## Console of i-"}},
 		"warning and lost write": {labAccount{before: map[string]func(*Fleet){
-			"start": func(f *Fleet) {
-				f.must(f.Cloud.Suspend(f.cfg.Name, fakeaws.ProcessHealthCheck))
-				f.awaitLog(f.Within(forOneChange), f.allHosts()[0], agentUnit, "ProcessSuspended")
-			},
+			"doctor":  func(f *Fleet) { f.must(f.Cloud.Suspend(f.cfg.Name, fakeaws.ProcessHealthCheck)) },
 			"restore": func(f *Fleet) { f.deleteOneWrite(f.Within(forOneChange)) },
-		}}, "--steps=restore,zero",
-			[]string{`FAILED in the step "start"`, "ProcessSuspended", "1 acknowledged writes are lost or changed, among them writer/", "| zero |  | 0s | not run |"}},
+		}}, "--steps=doctor,restore,zero",
+			[]string{`FAILED in the step "doctor"`, "finds ProcessSuspended", "1 acknowledged writes are lost or changed, among them writer/", "| zero |  | 0s | not run |"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := &c.account

@@ -69,7 +69,7 @@ func (m *Mission) follow(ctx context.Context) error {
 
 // These match only quorumd's lines. The role denies some calls of Session Manager's agent on purpose.
 var (
-	warningLine = regexp.MustCompile(`^\S+ quorumd\[\d+\]: (warning warning=(\w+).*)`)
+	warningLine = regexp.MustCompile(`^\S+ quorumd\[\d+\]: (warning (?:\w+=\S+ )*?warning=(\w+).*)`)
 	deniedLine  = regexp.MustCompile(`^\S+ quorumd\[\d+\]: (.*?(missing permission \S+|AccessDenied|UnauthorizedOperation).*)`)
 )
 

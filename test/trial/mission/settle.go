@@ -125,7 +125,10 @@ func (m *Mission) readJSON(ctx context.Context, script, node string, value any) 
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal([]byte(out[0]), value)
+	if err := json.Unmarshal([]byte(out[0]), value); err != nil {
+		return fmt.Errorf("%q on %s has printed %.200q: %w", script, node, out[0], err)
+	}
+	return nil
 }
 
 // awaitEvents waits until each of the nodes has completed an event of this kind and cause. It returns them, the oldest first.

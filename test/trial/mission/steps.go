@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/api/peer"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/status/doctor"
 	"github.com/quorumd/quorumd/agent/status/events"
 	"github.com/quorumd/quorumd/test/trial/mailbox"
 	"github.com/quorumd/quorumd/test/trial/plan"
@@ -33,6 +34,7 @@ var Start = Step{Name: "start", Does: "log in with SSH, and let the client write
 // Steps are all others, in their order. The reboots come before each failure, because they would wait for minutes
 // after one. The check for updates is the last, because it can lead to a reboot.
 var Steps = []Step{
+	{Name: "doctor", Does: "run quorumd doctor on each node", run: (*Mission).examine},
 	{Name: "login", Does: "log in with Session Manager", run: (*Mission).login},
 	{Name: "replace", Does: "replace the leader's node", run: (*Mission).replace},
 	{Name: "resize", Does: "grow by one member, and shrink again", run: (*Mission).resize},
@@ -54,6 +56,24 @@ func (m *Mission) start(ctx context.Context) error {
 	}
 	_, err := m.box.Ask(ctx, mailbox.Request{Kind: mailbox.Write, Nodes: m.nodes, Endpoint: m.Endpoint})
 	return err
+}
+
+// examine also finds the warnings that the status shows only after a failure.
+func (m *Mission) examine(ctx context.Context) error {
+	var flaws []error
+	for _, id := range m.nodes {
+		var found []doctor.Finding
+		flaws = append(flaws, m.readJSON(ctx, "quorumd doctor --output json || test $? = 1", id, &found))
+		for _, f := range found {
+			if f.Failed || !f.Accepted {
+				flaws = append(flaws, fmt.Errorf("quorumd doctor on %s finds %s: %s", id, f.Word, f.Detail))
+			}
+		}
+	}
+	if err := errors.Join(flaws...); err != nil {
+		return Flaw{err}
+	}
+	return nil
 }
 
 func (m *Mission) replace(ctx context.Context) error {
