@@ -50,7 +50,7 @@ func (s status) leader() string {
 // settle waits until the group has only size instances, all in service, and each has a healthy voter.
 // None of them can be in gone.
 func (m *Mission) settle(ctx context.Context, size int, gone ...string) error {
-	return until(ctx, fmt.Sprintf("%d healthy members", size), func(ctx context.Context) error {
+	return m.until(ctx, fmt.Sprintf("%d healthy members", size), func(ctx context.Context) error {
 		instances, err := m.instances(ctx)
 		if err != nil {
 			return err
@@ -125,12 +125,15 @@ func (m *Mission) readJSON(ctx context.Context, script, node string, value any) 
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal([]byte(out[0]), value)
+	if err := json.Unmarshal([]byte(out[0]), value); err != nil {
+		return fmt.Errorf("%q on %s has printed %.200q: %w", script, node, out[0], err)
+	}
+	return nil
 }
 
 // awaitEvents waits until each of the nodes has completed an event of this kind and cause. It returns them, the oldest first.
 func (m *Mission) awaitEvents(ctx context.Context, kind events.Kind, cause events.Cause, nodes ...string) (found []events.Event, err error) {
-	err = until(ctx, fmt.Sprintf("the event %s with the cause %s on %v", kind, cause, nodes), func(ctx context.Context) error {
+	err = m.until(ctx, fmt.Sprintf("the event %s with the cause %s on %v", kind, cause, nodes), func(ctx context.Context) error {
 		var all struct{ Events []events.Event }
 		if err := m.readJSON(ctx, "quorumd events --output json", m.followers()[0], &all); err != nil {
 			return err

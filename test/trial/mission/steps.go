@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/api/peer"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/status/doctor"
 	"github.com/quorumd/quorumd/agent/status/events"
 	"github.com/quorumd/quorumd/test/trial/mailbox"
 	"github.com/quorumd/quorumd/test/trial/plan"
@@ -33,6 +34,7 @@ var Start = Step{Name: "start", Does: "log in with SSH, and let the client write
 // Steps are all others, in their order. The reboots come before each failure, because they would wait for minutes
 // after one. The check for updates is the last, because it can lead to a reboot.
 var Steps = []Step{
+	{Name: "doctor", Does: "run quorumd doctor on each node", run: (*Mission).examine},
 	{Name: "login", Does: "log in with Session Manager", run: (*Mission).login},
 	{Name: "replace", Does: "replace the leader's node", run: (*Mission).replace},
 	{Name: "resize", Does: "grow by one member, and shrink again", run: (*Mission).resize},
@@ -56,10 +58,28 @@ func (m *Mission) start(ctx context.Context) error {
 	return err
 }
 
+// examine also finds the warnings that the status shows only after a failure.
+func (m *Mission) examine(ctx context.Context) error {
+	var flaws []error
+	for _, id := range m.nodes {
+		var found []doctor.Finding
+		flaws = append(flaws, m.readJSON(ctx, "quorumd doctor --output json || test $? = 1", id, &found))
+		for _, f := range found {
+			if f.Failed || !f.Accepted {
+				flaws = append(flaws, fmt.Errorf("quorumd doctor on %s finds %s: %s", id, f.Word, f.Detail))
+			}
+		}
+	}
+	if err := errors.Join(flaws...); err != nil {
+		return Flaw{err}
+	}
+	return nil
+}
+
 func (m *Mission) replace(ctx context.Context) error {
 	old := m.status.leader()
 	m.logf("terminate %s through its group", old)
-	err := whenIdle(ctx, func() error {
+	err := m.whenIdle(ctx, func() error {
 		_, err := m.groups.TerminateInstanceInAutoScalingGroup(ctx,
 			&autoscaling.TerminateInstanceInAutoScalingGroupInput{InstanceId: &old, ShouldDecrementDesiredCapacity: aws.Bool(false)})
 		return err
@@ -83,15 +103,15 @@ func (m *Mission) resize(ctx context.Context) error {
 
 func (m *Mission) setCapacity(ctx context.Context, n int32) error {
 	m.logf("set the desired capacity to %d", n)
-	return whenIdle(ctx, func() error {
+	return m.whenIdle(ctx, func() error {
 		_, err := m.groups.SetDesiredCapacity(ctx, &autoscaling.SetDesiredCapacityInput{AutoScalingGroupName: &m.spec.Name, DesiredCapacity: &n})
 		return err
 	})
 }
 
 // whenIdle repeats a change while the group refuses it because of an earlier activity.
-func whenIdle(ctx context.Context, change func() error) (err error) {
-	busy := until(ctx, "the group to accept a change", func(context.Context) error {
+func (m *Mission) whenIdle(ctx context.Context, change func() error) (err error) {
+	busy := m.until(ctx, "the group to accept a change", func(context.Context) error {
 		if err = change(); errors.As(err, new(*groups.ScalingActivityInProgressFault)) {
 			return err
 		}
@@ -156,7 +176,7 @@ func (m *Mission) lose(ctx context.Context, nodes ...string) error {
 	if err := m.settle(ctx, plan.Size, nodes...); err != nil {
 		return err
 	}
-	return until(ctx, "the agents to delete the volumes of the lost nodes", func(ctx context.Context) error {
+	return m.until(ctx, "the agents to delete the volumes of the lost nodes", func(ctx context.Context) error {
 		out, err := m.ec2.DescribeVolumes(ctx, &ec2.DescribeVolumesInput{Filters: []types.Filter{
 			{Name: aws.String("tag:" + model.VolumesTagKey), Values: []string{m.spec.Name}}}})
 		if err != nil {
@@ -198,7 +218,7 @@ func (m *Mission) scaleToZero(ctx context.Context) error {
 	if err := m.setCapacity(ctx, 0); err != nil {
 		return err
 	}
-	err := until(ctx, "an empty group", func(ctx context.Context) error {
+	err := m.until(ctx, "an empty group", func(ctx context.Context) error {
 		instances, err := m.instances(ctx)
 		if err == nil && len(instances) > 0 {
 			return describe(instances)
