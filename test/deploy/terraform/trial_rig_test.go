@@ -52,6 +52,12 @@ func newTrialRig(t *testing.T) *trialRig {
 	r.boto(t, "look-alikes "+trialName)
 	r.before = r.boto(t, "list")
 	r.write(t, "client", "the client's program")
+	for _, variable := range os.Environ() { // the trial's programs would inherit the user's settings
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "TF_") {
+			t.Setenv(name, "") // for the cleanup
+			must(t, os.Unsetenv(name))
+		}
+	}
 	for _, variable := range r.command(t, "sh").Env {
 		name, value, _ := strings.Cut(variable, "=")
 		if strings.HasPrefix(name, "AWS_ENDPOINT_URL") {

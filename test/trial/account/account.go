@@ -27,8 +27,8 @@ import (
 	"github.com/quorumd/quorumd/test/trial/plan"
 )
 
-// tagKey is the tag whose value is the trial's name.
-const tagKey = "quorumd:trial"
+// tagKey is the tag whose value is the trial's name. The module refuses further tags that begin with "quorumd:".
+const tagKey = "quorumd-trial"
 
 // namePattern keeps the deletion away from each cluster that is no trial.
 var namePattern = regexp.MustCompile(`^` + plan.Prefix + `[a-z0-9]{8}$`)

@@ -15,7 +15,7 @@ ec2, groups, stacks, iam, kms, dns, s3, ssm = map(
 
 
 def resources():
-    for kind in ["Vpcs", "Subnets", "InternetGateways", "RouteTables", "SecurityGroups", "KeyPairs", "LaunchTemplates", "Volumes", "NetworkInterfaces"]:
+    for kind in ["Vpcs", "Subnets", "InternetGateways", "RouteTables", "SecurityGroups", "KeyPairs", "LaunchTemplates", "Volumes"]:
         method = "describe" + "".join("_" + c.lower() if c.isupper() else c for c in kind)
         yield kind, getattr(ec2, method)()[kind]
     yield "Instances", [i for r in ec2.describe_instances()["Reservations"] for i in r["Instances"] if i["State"]["Name"] != "terminated"]
@@ -24,7 +24,7 @@ def resources():
     yield "Profiles", iam.list_instance_profiles()["InstanceProfiles"]
     yield "Roles", [[r, iam.list_role_policies(RoleName=r["RoleName"])["PolicyNames"]] for r in iam.list_roles()["Roles"]]
     keys = [kms.describe_key(KeyId=k["KeyId"])["KeyMetadata"] for k in kms.list_keys()["Keys"]]
-    yield "Keys", [k for k in keys if k["KeyState"] != "PendingDeletion" and k["Description"] != "Default key"]
+    yield "Keys", [k for k in keys if k["KeyState"] != "PendingDeletion" and not k["Description"].startswith("Default")]  # AWS's own
     yield "Zones", [[z, dns.list_resource_record_sets(HostedZoneId=z["Id"])["ResourceRecordSets"]] for z in dns.list_hosted_zones()["HostedZones"]]
     yield "Buckets", [[b["Name"], s3.list_object_versions(Bucket=b["Name"]).get("Versions")] for b in s3.list_buckets()["Buckets"]]
     yield "Parameters", [p["Name"] for p in ssm.describe_parameters(MaxResults=50)["Parameters"] if not p["Name"].startswith("/aws/")]
@@ -56,14 +56,14 @@ def agents(name, objects=1):
 
 def look_alikes(trial):
     for i, name in enumerate([trial + "2", trial[:-1], "my-" + trial]):
-        tags = {"Name": trial, "quorumd:trial": name, "trial": trial}
+        tags = {"Name": trial, "quorumd-trial": name, "trial": trial}
         vpc = ec2.create_vpc(CidrBlock="10.0.0.0/16", TagSpecifications=tagged("vpc", tags))["Vpc"]["VpcId"]
         subnet = ec2.create_subnet(VpcId=vpc, CidrBlock="10.0.0.0/24", TagSpecifications=tagged("subnet", tags))["Subnet"]["SubnetId"]
         gateway = ec2.create_internet_gateway(TagSpecifications=tagged("internet-gateway", tags))["InternetGateway"]
         ec2.attach_internet_gateway(VpcId=vpc, InternetGatewayId=gateway["InternetGatewayId"])
         ec2.create_security_group(GroupName=trial, Description=trial, VpcId=vpc, TagSpecifications=tagged("security-group", tags))
         ec2.create_key_pair(KeyName=name, KeyType="ed25519")
-        machine = {"ImageId": "ami-000000a2", "InstanceType": "m7i.large"}
+        machine = {"ImageId": "ami-000000a2", "InstanceType": "m7i.large", "UserData": "e30="}
         ec2.run_instances(MinCount=1, MaxCount=1, SubnetId=subnet, TagSpecifications=tagged("instance", tags), **machine)
         ec2.create_launch_template(LaunchTemplateName=f"quorumd-{i}", LaunchTemplateData=machine, TagSpecifications=tagged("launch-template", tags))
         groups.create_auto_scaling_group(
