@@ -48,7 +48,7 @@ func inSecrets(dir string, name ...string) string {
 func (c Command) keepSecretsApart(dir string) error {
 	if !isThere(filepath.Join(dir, cloudconfig.CAFile)) && !isThere(inSecrets(dir, cloudconfig.CAFile)) {
 		return mistake("%s is missing, and an update creates no CA: Git has only the settings, so copy %s/ from a colleague or from your store of secrets; "+
-			"if it is lost, read: quorumd docs git rebuild-a-lost-directory", inSecrets(dir, cloudconfig.CAFile), secretsDir)
+			"if it is lost, read: quorumd docs machines rebuild-a-lost-directory", inSecrets(dir, cloudconfig.CAFile), secretsDir)
 	}
 	if err := errors.Join(durable.MkdirAll(inSecrets(dir), 0o700), os.Chmod(inSecrets(dir), 0o700)); err != nil {
 		return err
@@ -74,10 +74,10 @@ func (c Command) keepSecretsApart(dir string) error {
 		moved = append(moved, name)
 	}
 	if moved != nil {
-		c.Say("Moved %s to %s, which stays out of Git (docs/git.md).", strings.Join(moved, ", "), inSecrets(dir))
+		c.Say("Moved %s to %s, which stays out of Git (docs/machines.md, Keep the directory in Git).", strings.Join(moved, ", "), inSecrets(dir))
 	}
 	linkSecrets(dir)
-	if file := filepath.Join(dir, ignoreFile); !exists(file) || ignoresAll(file) {
+	if file := filepath.Join(dir, ignoreFile); !exists(file) || needsRules(file) {
 		return durable.WriteFile(file, []byte(settingsForGit), 0o644)
 	}
 	return nil
@@ -92,10 +92,11 @@ func isThere(file string) bool {
 	return !errors.Is(err, fs.ErrNotExist) // the next step reports each other error
 }
 
-// ignoresAll recognizes the file of the earlier releases.
-func ignoresAll(file string) bool {
-	text, _ := smallfile.Read(file, smallfile.MaxText) // an unreadable file stays
-	return strings.Join(strings.Fields(string(smallfile.UTF8(text))), " ") == "# Several files here contain the key of the CA. *"
+// needsRules recognizes the file of the earlier releases, and an empty one, with which Git would get install.sh.
+func needsRules(file string) bool {
+	text, err := smallfile.Read(file, smallfile.MaxText) // an unreadable file stays
+	rules := strings.Join(strings.Fields(string(smallfile.UTF8(text))), " ")
+	return err == nil && rules == "" || rules == "# Several files here contain the key of the CA. *"
 }
 
 // linkSecrets keeps the earlier paths working. It ignores errors, because quorumd reads no link, and some file systems have none.

@@ -33,7 +33,7 @@ var (
 	CertificateRejected = warning("CertificateRejected", Fails, badCertificate, "{text}", none).
 				explained("The agent rejects the certificate of etcd or of another agent, or a certificate of this node lacks the address that a new member needs. The agents do not remove members or restart etcd because of that.", "Run `quorumd status`, which shows the host and the cause. A certificate must be from the configured CA, and valid for the node's IP address. For a member that existed before quorumd, the host name that it advertises is enough, if DNS resolves this name to that address. A new node learns such names from `etcd.member_names`. Replace a wrong certificate on its node. No restart is needed. If the agents issue the certificates, all nodes need the same CA in `certificates.ca`.")
 	CertificateInvalid = warning("CertificateInvalid", Fails|Outage, badCertificate, "{file} cannot be used[: {error}]", none).
-				explained("A certificate file of this node is missing or invalid, or the other side would refuse it. Open connections can hide that, so the agent does not restart etcd, and does not reboot. If it cannot read the file, it keeps using the earlier content.", "Run `quorumd status`, which shows the file and the error. Correct the file. The certificate must belong to its key, be from the CA, and have the usages of docs/certificates.md. The agent reads the file at the next connection, without a restart.")
+				explained("A certificate file of this node is missing or invalid, or the other side would refuse it. Open connections can hide that, so the agent does not restart etcd, and does not reboot. If it cannot read the file, it keeps using the earlier content.", "Run `quorumd status`, which shows the file and the error. Correct the file. The certificate must belong to its key, be from the CA, and have the right usages (docs/tls.md, What the certificates must contain). The agent reads the file at the next connection, without a restart.")
 	CertificateRefused = CertificateInvalid.or("{file} {text}", decide("Replace it, and the agent reads it again", ""))
 	CertificateChanged = CertificateInvalid.or("{file} has changed and cannot be used[ ({error})][; the agent keeps using the old content]", none)
 
@@ -59,9 +59,9 @@ var (
 		explained("etcd has an owner, and its CA file has a certificate that was issued after etcd's start. etcd and Kubernetes' API server read that file only at their start, so their connections still end with the old CA.", "Restart etcd and the API server on one node after the other (docs/kubernetes.md, Restart etcd, or renew its certificates).")
 
 	OldCAAccepted = warning("OldCAAccepted", 0, badCertificate, "{text}", none).
-			explained("`quorumd ca replace` has begun to replace the CA, and certificates of the old CA still have access. Or the members still accept a CA that has only signed theirs. The warning ends when new connections show that no member accepts them. That must happen before the old CA expires.", "Run `quorumd ca status`, which names the members and applications that still use the old CA. Give each of these applications a new certificate, and restart it. Then run `quorumd ca finish`. A CA that has only signed the cluster's needs other steps (docs/certificates.md, An intermediate CA).")
+			explained("`quorumd ca replace` has begun to replace the CA, and certificates of the old CA still have access. Or the members still accept a CA that has only signed theirs. The warning ends when new connections show that no member accepts them. That must happen before the old CA expires.", "Run `quorumd ca status`, which names the members and applications that still use the old CA. Give each of these applications a new certificate, and restart it. Then run `quorumd ca finish`. A CA that has only signed the cluster's needs other steps (docs/tls.md, An intermediate CA).")
 	AncestorAccepted = OldCAAccepted.or("each certificate of {text} has access, although that CA has only signed the cluster's",
-		decide("For the steps that end it, run", "quorumd docs certificates an-intermediate-ca"))
+		decide("For the steps that end it, run", "quorumd docs tls an-intermediate-ca"))
 	OldCAStored = warning("OldCAStored", 0, badCertificate, "{text}", none).
 			explained("No member accepts the old CA, but the place from which new nodes read the CA still has it. A new node that reaches no other agent would accept it again, for example after the loss of all nodes.", "On your own computer, run the command `quorumd ca forget` from the warning, with the flags of `quorumd ca replace`. If the CA is in a file, then give each machine that file, for example with the script of `quorumd init --nodes`.")
 
@@ -83,6 +83,9 @@ const (
 	Expires say.Phrase = "expires on {time}"
 	Expired say.Phrase = "expired on {time}"
 	WithCA  say.Phrase = "{text} with its CA {name}"
+
+	// Prepare has the changes of etcd's settings after which a restart closes the gateway.
+	Prepare say.Phrase = "prepare etcd's next start<: {text}>"
 
 	gateway   = "etcd's HTTP gateway on {this node} "
 	mayBeOpen = gateway + "may serve requests without a login, and the agent cannot try that"

@@ -56,7 +56,7 @@ const (
 	NotMounted       say.Phrase = "etcd's data is behind {file}, which is not mounted: mount it; if you have moved the data on purpose, run: " + explain + "AwaitMount"
 	MountedOver      say.Phrase = "a new mount at {file} hides etcd's data: unmount it; if you have replaced the disk on purpose, run: " + explain + "AwaitMount"
 	// UnknownFiles takes the place of the path of etcd's files.
-	UnknownFiles = "the directory member out of etcd's data directory"
+	UnknownFiles = "the subdirectory member of etcd's data"
 )
 
 func hangs(when say.Phrase) *Problem {
@@ -66,7 +66,7 @@ func hangs(when say.Phrase) *Problem {
 // etcd's unit keeps failing.
 var (
 	EtcdFailing = warning("EtcdFailing", Fails|Lasting, noStart, "{text}", none).
-			explained("etcd's unit on this node has failed at least three times in a row, or systemd cannot run its commands. systemd or the agent keeps starting it.", "Run `quorumd doctor` on this node, which shows the last lines of the unit's journal. If a setting is wrong, correct it in quorumd.yaml, and restart the agent. If etcd's files are damaged and the other members are healthy, run `quorumd rejoin`. Without a quorum, see docs/data.md, Damaged files on a majority.").
+			explained("etcd's unit on this node has failed at least three times in a row, or systemd cannot run its commands. systemd or the agent keeps starting it.", "Run `quorumd doctor` on this node, which shows the last lines of the unit's journal. If a setting is wrong, correct it in quorumd.yaml, and restart the agent. If etcd's files are damaged and the other members are healthy, run `quorumd rejoin`. Without a quorum, see docs/restore.md, Damaged files on a majority.").
 			withOwner("Read etcd's log on this node, and correct the error. If etcd's files are damaged and the other members are healthy, replace the member. `quorumd explain EtcdHasOwner` has the steps for both.")
 	UnitKeepsFailing  = situation("UnitKeepsFailing", "EtcdFailing", noStart, unitFails, readLog(correctUnit, "{this node}"))
 	FailsUnexplained  = UnitKeepsFailing.or(unitFails, readLog("The cause is unknown to the agent. "+correctUnit, "{this node}"))
@@ -87,14 +87,14 @@ var (
 
 const (
 	unitFails   say.Phrase = "etcd's unit keeps failing on {this node}[ ({text})]"
-	correctUnit say.Phrase = "Correct the error, and etcd starts again"
+	correctUnit say.Phrase = "Correct the error<, and etcd starts again>"
 	And         say.Phrase = "{text}[, and {text2}]"
 )
 
 // A change of etcd has failed, or cannot work.
 var (
 	ChangeFailed     = warning("ChangeFailed", 0, changeFailed, "{text}", decide("Undo or correct the change on all nodes, restart each agent whose quorumd.yaml has changed, and run", restartAll))
-	FellBack         = ChangeFailed.or("{text}", readError("Undo or correct the change on all nodes, restart each agent whose quorumd.yaml has changed, and run "+restartAll, "etcd's error", "{this node}"))
+	FellBack         = ChangeFailed.or("{text}", readError("Undo or correct the change on all nodes, restart each agent whose quorumd.yaml has changed, and run "+restartAll, "the error", "{this node}"))
 	CorrectionUnread = ChangeFailed.or("{text}, and the agent has not read the changed quorumd.yaml", run("Let the agent give etcd the new settings. Run on {this node}", newAgent))
 	ChangeUnsafe     = ChangeFailed.because("", "{this node} does not restart etcd, and does not reboot"+verdict, Correct)
 	RunsWithChange   = ChangeFailed.or("{text}"+noFallback,

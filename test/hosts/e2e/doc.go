@@ -127,8 +127,10 @@
 //	               a registry that fails while a node joins, and for the first node
 //	TestSystemsFrozen
 //	               a paused container of Docker
-//	TestSystemsDrill
-//	               the drill of docs/production.md
+//	TestSystemsHandOver
+//	               an adopted member in Flatcar's unit, and in the quadlet: its fallback, and TLS
+//	TestSystemsTrial, TestSystemsTrialOnCoreOS, TestSystemsTrialFails
+//	               the program of make aws-trial, without and with faults
 //	TestSystemsVolumes
 //	               etcd.volume below podman
 //	TestSystemsUnitReader
@@ -137,7 +139,7 @@
 //	TestSystemsCloudInit
 //	               one node with certificates.dir below /etc/etcd, and its reboot; multipart user data
 //	TestSystemsOwnPart, TestSystemsGuest
-//	               the examples of docs/own-files.md: a proxy, a volume, and quorumd in an operator's Ignition file
+//	               the examples of docs/install.md: a proxy, a volume, and quorumd in an operator's Ignition file
 //
 // TestClients (make clients) also has this tag. It runs real clients of etcd, see package clients.
 // TestClientsPatroniRestore follows the steps of docs/clients.md for a restore under two nodes of Patroni.
