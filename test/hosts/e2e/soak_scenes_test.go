@@ -173,6 +173,10 @@ func (s *soak) loseOneAndDefragment(ctx context.Context) {
 	s.settle(ctx)
 	s.expect(soakjudge.Injected{Kind: "defragmentation", Node: ids[1], Cause: "operator"})
 	s.run(ctx, ids[1], "defrag")
+	s.until(ctx, "the defragmentation", func(ctx context.Context) error { // it waits if a voter was absent in the last scene
+		_, err := s.operator(ctx).paste(s.Host(ids[1]), "quorumd events | grep ' defragmentation ' | grep -v ' running '")
+		return err
+	})
 }
 
 func (s *soak) changeQuota(ctx context.Context) {
