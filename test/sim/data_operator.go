@@ -73,10 +73,16 @@ func (w *world) chooseCopy(c *cluster, found model.Findings) {
 	case w.static != nil:
 		w.restoreOn(voters[0])
 	default:
-		w.logf("", "an operator terminates all instances, because no right copy is left")
-		for _, m := range w.notTerminated() {
-			m.terminate()
-		}
+		w.giveUpCopies()
+	}
+}
+
+// giveUpCopies replaces quorumd restore, which the simulator has only for the platform static. The operator then
+// continues with a backup, as after the loss of all instances.
+func (w *world) giveUpCopies() {
+	w.logf("", "an operator terminates all instances, because no copy is known to be right")
+	for _, m := range w.notTerminated() {
+		m.terminate()
 	}
 }
 

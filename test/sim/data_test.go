@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/model/problem"
 	"github.com/quorumd/quorumd/test/kit/long"
 )
 
@@ -270,7 +271,7 @@ func TestSurvivorUnderDisputedAlarm(t *testing.T) {
 		lose(all[0])
 		w.allowRecoveries()
 	}}.run(Options{Seed: 1, Recover: true})
-	if s := survivor.readStatus(); w.hasLeader() || survivor.agent.Reason(model.ConcernElection) != model.DataLost {
+	if s := survivor.readStatus(); w.hasLeader() || survivor.agent.Reason(model.ConcernElection) != model.DataLost || !w.advises(s, problem.RestoreChosen) {
 		t.Errorf("%s says %q, and advises %+v", survivor.id, s.Text(), s.NextStep)
 	}
 	if m := w.recoverable(); m != nil {

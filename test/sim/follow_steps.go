@@ -206,6 +206,10 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 	if kind, _ := commandOf(s); kind == model.CmdTerminate {
 		return w.attendSilent() // "try to reboot"
 	}
+	if w.advises(s, problem.RestoreChosen) && w.static == nil {
+		w.giveUpCopies()
+		return true
+	}
 	if s.Node != "" && m != nil && w.attend(m) || w.terminateUseless(s) {
 		return true
 	}

@@ -61,6 +61,7 @@ var (
 	RecoveryStalls   = stalled("the recovery does not end", "each node")
 	EnableRecovery   = decide("To take part in the recovery, set recover.survivors to ask in quorumd.yaml. Then run on {this node}", newAgent)
 	CorrectRecovery  = decide("The recovery does not advance, so correct the error shown above. "+readAgentLog, agentLog)
+	RestoreChosen    = decide("Choose the right data, and restore it (docs/restore.md). To list the backups and the saved copies, run on {this node}", listBackups)
 	AwaitVolumes     = wait("Wait until a new node in each volume's zone has read it")
 	AwaitRestore     = wait("Wait until {this node} has restored the backup")
 	BringBackupKey   = decide("Give {this node} the key of the backup, or use your offline key (docs/backups.md, Restore with another key)", "")

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/model/problem"
 	"github.com/quorumd/quorumd/agent/model/say"
 	"github.com/quorumd/quorumd/agent/rules/fence"
 	"github.com/quorumd/quorumd/agent/rules/know"
@@ -232,10 +233,12 @@ func chooseData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 		return p.Step(model.WriteRecord{Why: "another node continues", Record: rec}, "%s has the newest data", best), true
 	}
 	if r.End == model.WrongLog {
-		return model.Verdict{Reason: model.DataLost, Detail: "only data that differed from that of the majority is left; restore a backup: quorumd restore"}, true
+		return model.Verdict{Reason: model.DataLost, Detail: "only data that differed from that of the majority is left; restore a backup: quorumd restore",
+			Remedy: p.Config.Advise(problem.RestoreChosen).On(p.View.Self.Instance)}, true
 	}
 	if p.IsDisputed(p.View.Data.Value.Member) {
-		return model.Verdict{Reason: model.DataLost, Detail: "the data that is left is disputed, and can be wrong; choose a copy from 'quorumd backup list', or the data directory of a node, and restore it: quorumd restore"}, true
+		return model.Verdict{Reason: model.DataLost, Detail: "the data that is left is disputed, and can be wrong; choose a copy from 'quorumd backup list', or the data directory of a node, and restore it: quorumd restore",
+			Remedy: p.Config.Advise(problem.RestoreChosen).On(p.View.Self.Instance)}, true
 	}
 	if onlyLearner(p, others) && !rec.OffersData() && !r.Disks.Whole {
 		return model.Verdict{Reason: model.DataLost, Detail: "only a learner is left, which can lack most of the data; restore a snapshot: quorumd restore"}, true
