@@ -65,8 +65,11 @@ func (m *Mission) examine(ctx context.Context) error {
 		var found []doctor.Finding
 		flaws = append(flaws, m.readJSON(ctx, "quorumd doctor --output json || test $? = 1", id, &found))
 		for _, f := range found {
-			if f.Failed || !f.Accepted {
-				flaws = append(flaws, fmt.Errorf("quorumd doctor on %s finds %s: %s", id, f.Word, f.Detail))
+			flaw := fmt.Errorf("quorumd doctor on %s finds %s: %s", id, f.Word, f.Detail)
+			m.logf("%v", flaw)
+			// The doctor measures the disk only for a moment. The agents warn if it stays slow.
+			if f.Failed || f.Word != doctor.WarnDiskSlow {
+				flaws = append(flaws, flaw)
 			}
 		}
 	}
