@@ -3,6 +3,7 @@ import json
 
 from moto.cloudformation import models, parsing, responses
 from moto.kms.models import KmsBackend
+from moto.route53.models import Route53Backend
 from moto.server import main
 
 
@@ -24,6 +25,11 @@ def policy_as_text(_, key):
         key.policy = json.dumps(key.policy)
 
 
+def full_name(_, zone):
+    """The name of a zone ends with a dot, also if a stack has created it."""
+    zone.name = zone.name.rstrip(".") + "."
+
+
 def complete(change_set, _):
     """A change set also sets the outputs and the defaults."""
     resources = change_set.stack.resource_map
@@ -40,6 +46,7 @@ def retain(change_set, _):
             resource["DeletionPolicy"] = "Retain"
 
 
+after(Route53Backend, "create_hosted_zone", full_name)
 after(KmsBackend, "create_key", policy_as_text)
 after(models.ChangeSet, "__init__", retain)
 after(models.ChangeSet, "apply", complete)

@@ -17,7 +17,8 @@ ec2, groups, stacks, iam, kms, dns, s3, ssm = map(
 def resources():
     for kind in ["Vpcs", "Subnets", "InternetGateways", "RouteTables", "SecurityGroups", "KeyPairs", "LaunchTemplates", "Volumes"]:
         method = "describe" + "".join("_" + c.lower() if c.isupper() else c for c in kind)
-        yield kind, getattr(ec2, method)()[kind]
+        # moto never frees the address of a terminated instance.
+        yield kind, [item | {"AvailableIpAddressCount": 0} for item in getattr(ec2, method)()[kind]]
     yield "Instances", [i for r in ec2.describe_instances()["Reservations"] for i in r["Instances"] if i["State"]["Name"] != "terminated"]
     yield "Groups", groups.describe_auto_scaling_groups()["AutoScalingGroups"]
     yield "Stacks", stacks.describe_stacks()["Stacks"]
