@@ -34,6 +34,7 @@ connects to this node's member with the agent's credentials, unless its flags or
 say otherwise. It uses no proxy. Nothing checks the command for you: it can delete each key, and
 remove each member.`,
 		Example: `  quorumd etcdctl member list -w table
+  quorumd etcdctl endpoint health
   quorumd etcdctl endpoint status --cluster -w table`,
 		DisableFlagParsing:    true,
 		DisableFlagsInUseLine: true,

@@ -21,7 +21,7 @@ import (
 )
 
 // inText matches a command up to the end of its line or its quotes.
-var inText = regexp.MustCompile(`((?:\w+=\w+ )?quorumd (?:kubeadm )?)?etcdctl ((?:--\w+|alarm|auth|compaction|defrag|del|downgrade|endpoint|get|lease|ls|member|move-leader|put|role|snapshot|user|watch)\b[\w =/-]*)`)
+var inText = regexp.MustCompile(`((?:\w+=\w+ )?quorumd )?etcdctl ((?:--\w+|alarm|auth|compaction|defrag|del|downgrade|endpoint|get|lease|ls|member|move-leader|put|role|snapshot|user|watch)\b[\w =/-]*)`)
 
 // notForNodes are the files whose commands lack the word quorumd for a reason.
 var notForNodes = []string{
@@ -48,7 +48,7 @@ func printed(t *testing.T) map[string]string {
 			must(t, err)
 			for node := range ast.Preorder(file) {
 				for _, line := range commandsIn(node) {
-					found[strings.Replace(line, "quorumd kubeadm ", "quorumd ", 1)] = path // both run the same code
+					found[line] = path
 				}
 			}
 			return nil
