@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	saved "github.com/quorumd/quorumd/agent/host/record"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 	"github.com/quorumd/quorumd/units"
 )
@@ -18,7 +19,7 @@ import (
 func settingsSuite() suite {
 	return suite{name: "settings of operators", cfg: longHooks, waits: true, scenarios: []scenario{
 		{name: "spaces in names and paths, a separate log directory, a stopped member", within: 4 * time.Minute, run: unusualMembers},
-		{name: "force-new-cluster left in the unit of a member", run: forgottenForce},
+		{name: "force-new-cluster left in the unit of a member", within: 2 * time.Minute, run: forgottenForce},
 	}}
 }
 
@@ -86,6 +87,12 @@ func unusualWALDir(h *processhosts.Host) string  { return filepath.Join(h.Dir, "
 func forgottenForce(w *world) error {
 	ids, _ := w.followers()
 	m := w.Host(ids[0]).Machine()
+	must(w.await("a start that has served", func() error {
+		if (saved.Store{Dir: w.Host(ids[0]).StateDir()}).LoadStarts().Served == nil {
+			return errors.New("the agent has saved none")
+		}
+		return nil
+	}))
 	forced := units.DropIn{Unit: processhosts.EtcdUnit, Name: "99-force.conf", Content: []byte("[Service]\nEnvironment=ETCD_FORCE_NEW_CLUSTER=true\n")}
 	_, err := m.Dirs().WriteDropIn(forced)
 	killed := m.UnitState(processhosts.EtcdUnit).MainPID
