@@ -116,15 +116,15 @@ func (t *trial) live(ctx, user context.Context) {
 	}
 	step("delete-group", "delete the group as the manual says", func(ctx context.Context) (string, error) {
 		err := t.account.DeleteGroup(ctx)
-		return "", errors.Join(err, t.findings())
+		return "", errors.Join(err, t.findings(mission.Outage...))
 	})
 }
 
-func (t *trial) findings() error {
+func (t *trial) findings(expected ...string) error {
 	if t.mission == nil {
 		return nil
 	}
-	return t.mission.Findings()
+	return t.mission.Findings(expected...)
 }
 
 // step runs, prints and records a step. It does not begin after the end of ctx.

@@ -28,6 +28,9 @@ type Step struct {
 	causes []string
 }
 
+// Outage has the warnings that are right while etcd is down on purpose.
+var Outage = []string{string(model.NoLeader)}
+
 // Start must be the first step.
 var Start = Step{Name: "start", Does: "log in with SSH, and let the client write through the DNS name", run: (*Mission).start}
 
@@ -41,12 +44,12 @@ var Steps = []Step{
 	{Name: "reboot", Does: "ask all nodes at once to reboot under the lock", run: (*Mission).reboot},
 	{Name: "stuck", Does: "freeze the leader's etcd", run: (*Mission).freeze},
 	{Name: "template", Does: "update the launch template, which replaces each node", run: (*Mission).update},
-	{Name: "lose-two", Does: "lose the leader and another node", run: func(m *Mission, ctx context.Context) error {
+	{Name: "lose-two", Does: "lose the leader and another node", causes: Outage, run: func(m *Mission, ctx context.Context) error {
 		return m.lose(ctx, m.status.leader(), m.followers()[0])
 	}},
-	{Name: "lose-all", Does: "lose all nodes", run: func(m *Mission, ctx context.Context) error { return m.lose(ctx, m.nodes...) }},
+	{Name: "lose-all", Does: "lose all nodes", causes: Outage, run: func(m *Mission, ctx context.Context) error { return m.lose(ctx, m.nodes...) }},
 	{Name: "restore", Does: "make a backup, and test its restore on another node", run: (*Mission).testRestore},
-	{Name: "zero", Does: "scale to zero and back", run: (*Mission).scaleToZero},
+	{Name: "zero", Does: "scale to zero and back", causes: Outage, run: (*Mission).scaleToZero},
 	{Name: "os-updates", Does: "let a node check for updates of its system", run: (*Mission).checkForUpdates},
 }
 
