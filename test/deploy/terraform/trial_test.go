@@ -168,14 +168,26 @@ func TestTrialRefused(t *testing.T) {
 	r.checkUnchanged(t)
 }
 
-// TestTrialQuota checks the choice of the type. The instances of others use 12 vCPUs.
+// busyAccount has two instances with 12 vCPUs each, but Spot has its own quota. moto knows neither quotas nor cores.
+const busyAccount = `<DescribeInstancesResponse><reservationSet><item><instancesSet>
+<item><instanceType>z1d.3xlarge</instanceType><cpuOptions><coreCount>6</coreCount><threadsPerCore>2</threadsPerCore></cpuOptions></item>
+<item><instanceType>z1d.3xlarge</instanceType><cpuOptions><coreCount>6</coreCount><threadsPerCore>2</threadsPerCore></cpuOptions>
+<instanceLifecycle>spot</instanceLifecycle></item></instancesSet></item></reservationSet></DescribeInstancesResponse>`
+
+// TestTrialQuota checks the choice of the type.
 func TestTrialQuota(t *testing.T) {
 	r := newTrialRig(t)
 	r.wrap = func(a plan.Account) plan.Account { return unprepared{a} }
 	for quota, want := range map[int]string{22: "of the type m7i.large", 17: "of the type m7a.medium", 16: "m7a.medium: 5 instances need 5 vCPUs, but the quota L-1216C47A of EC2 has only 4 left"} {
-		r.onAction(t, "GetServiceQuota", func(w http.ResponseWriter, _ func(http.ResponseWriter)) {
-			fmt.Fprintf(w, `{"Quota": {"Value": %d.0}}`, quota)
-		})
+		answers := map[string]string{"GetServiceQuota": fmt.Sprintf(`{"Quota": {"Value": %d.0}}`, quota), "DescribeInstances": busyAccount}
+		fault := func(action string, w http.ResponseWriter, pass func(http.ResponseWriter)) {
+			if answer, found := answers[action]; found {
+				fmt.Fprint(w, answer)
+			} else {
+				pass(w)
+			}
+		}
+		r.fault.Store(&fault)
 		screen, _ := r.run(t.Context(), t, trial.ExitNotBegun)
 		checkHas(t, screen, want)
 	}
