@@ -193,8 +193,8 @@ func TestConditionNotMet(t *testing.T) {
 	write(marker, "")
 	write(exitCode, "1")
 	m.must(t, m.conn.Start)
-	want.ConditionResult, want.Result = true, "exec-condition"
-	if diff := cmp.Diff(want, m.state(t), cmpopts.IgnoreFields(units.UnitState{}, "StateChange")); diff != "" {
+	want.ConditionResult, want.ConditionStatus, want.Result = true, 1, "exec-condition"
+	if diff := cmp.Diff(want, m.state(t), cmpopts.IgnoreFields(units.UnitState{}, "StateChange", "InvocationID")); diff != "" {
 		t.Errorf("state after a start that quorumd guard did not allow (-want +got):\n%s", diff)
 	}
 	for _, code := range []string{"0", "127"} { // 0 allows the start; 127 means that the binary is missing, which must not block etcd

@@ -142,7 +142,7 @@ func TestBuilderFails(t *testing.T) {
 		w.exactly(t, "the data is archived", func() bool { return other.disk.data.empty() })
 		lose(builder)
 		w.run(w.now + 5*time.Minute)
-		other.advises(t, ".archive on any node")
+		other.advises(t, "If any node has an archive")
 	})
 }
 
@@ -278,5 +278,5 @@ func TestZoneFailsAgain(t *testing.T) {
 	w.exactly(t, "the new data is archived", func() bool { return all[0].disk.data.empty() })
 	lose(all[1:]...)
 	w.advance(w.now + 5*time.Minute)
-	all[0].advises(t, ".archive on any node")
+	all[0].advises(t, "If any node has an archive")
 }
