@@ -1,7 +1,7 @@
 // Package trial is make aws-trial. It deploys a cluster in the user's account, lets it live through the steps of
 // package mission, deletes everything, and writes a report.
 //
-// TestSystemsTrial in test/hosts/e2e runs it against the emulated group, and the tests of package account use moto.
+// TestSystemsTrial in test/hosts/e2e runs it against the emulated group, and test/deploy/terraform on moto.
 package trial
 
 import (

@@ -31,7 +31,7 @@ import (
 )
 
 // labAccount gives the trial a fleet, because the emulated group can deploy no template. The tests of
-// test/trial/account deploy them on moto.
+// test/deploy/terraform deploy them on moto.
 type labAccount struct {
 	t *testing.T
 	// image is the value of --etcd-image. before has what the test does when a step begins.
