@@ -174,8 +174,8 @@ type RemoteNode struct {
 	// Status is null if the agent does not respond. Error is then the cause.
 	Status *peer.Status `json:"status"`
 	Error  string       `json:"error,omitempty"`
-	// hasNoAgent is set if the machine responds, but no agent is at work there.
-	hasNoAgent bool
+	// cause is the error of a request that has returned no status.
+	cause error
 }
 
 // ReadReport reads the status of one agent with the function read. Then it reads the status of all
@@ -223,7 +223,7 @@ func (o *RemoteNode) poll(ctx context.Context, client *http.Client) {
 	case errors.Is(err, peer.ErrStalled):
 		o.Error = err.Error()
 	case err != nil:
-		o.Error, o.hasNoAgent = shortError(err), hasNoAgent(err)
+		o.Error, o.cause = shortError(err), err
 		return
 	}
 	o.Status = &s
