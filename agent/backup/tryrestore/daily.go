@@ -134,7 +134,7 @@ func (d *Daily) twice(ctx context.Context, cluster model.ClusterID) Result {
 		d.renew(ctx)
 	}
 	if r = d.attempt(ctx, cluster); r.Err == nil && r.Uncompared != nil {
-		return r.With(obstacle{fmt.Errorf("the data restores, but cannot be compared: %w", r.Uncompared)})
+		return r.With(NotCompared(r.Uncompared))
 	}
 	return r
 }

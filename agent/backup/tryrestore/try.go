@@ -46,6 +46,11 @@ type obstacle struct{ error }
 
 func (o obstacle) Unwrap() error { return o.error }
 
+// NotCompared returns why a test counts as not run, although the data restores.
+func NotCompared(cause error) error {
+	return obstacle{fmt.Errorf("the data restores, but cannot be compared: %w", cause)}
+}
+
 // wrongData is the error of data that was read, but is useless.
 type wrongData struct{ error }
 

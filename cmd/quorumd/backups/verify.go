@@ -30,6 +30,7 @@ func backupVerifyCommand(a *cli.App) *cobra.Command {
 into a temporary file, and open it with etcd's code. On a member, also compare the result with
 a hash on which the members agree. The last line is the verdict: passed, failed or not-run,
 with its time, range and duration. A marked snapshot fails, because its data can be wrong.
+If the data restores, but the members give no hash, the verdict is not-run, and the exit code 0.
 
 The command also checks that no segment of the log is missing, and that a replay from the
 previous snapshot gives the data of this one. It exits with 1 if any part fails.
@@ -71,7 +72,7 @@ the snapshot's size.`,
 		if err == nil {
 			r, err = v.run(ctx, s)
 		}
-		return cmp.Or(errors.Join(printVerdict(a.UI, output.Value, s, r.With(unread).RestoreTest), err), unread)
+		return cmp.Or(errors.Join(printVerdict(a.UI, output.Value, s, seen.verdict(r.With(unread))), err), unread)
 	}
 	return cmd
 }
@@ -85,6 +86,14 @@ func (w witness) agreedHash(ctx context.Context, cluster model.ClusterID, revisi
 	defer client.Close()
 	w.app.Step("asking the members for their hash")
 	return client.AgreedHash(ctx, cluster, revision)
+}
+
+// verdict is that of the agents if this node knows a cluster, whose members must then confirm the data.
+func (w witness) verdict(r tryrestore.Result) model.RestoreTest {
+	if w.Cluster != 0 && r.Verdict == model.TestPassed && r.Members == 0 {
+		r.Verdict, r.Why = model.TestNotRun, tryrestore.NotCompared(cmp.Or(r.Uncompared, errors.New("no quorum responds"))).Error()
+	}
+	return r.RestoreTest
 }
 
 // verification is one run of quorumd backup verify.
@@ -124,9 +133,6 @@ func (v verification) run(ctx context.Context, s backup.Snapshot) (r tryrestore.
 		r = v.Newest(ctx, s).With(checkSettled(ctx, v.Replayer.Store, s.Cluster))
 	default:
 		r = v.Snapshot(ctx, s)
-	}
-	if r.Uncompared != nil {
-		v.ui.Say("The members cannot confirm the data: %s.", cli.Clean(r.Uncompared.Error()))
 	}
 	if !v.all && (s.Marked() || r.Verdict == model.TestNotRun) {
 		return r, r.Err
@@ -205,7 +211,10 @@ func printVerdict(u *cli.UI, format string, s backup.Snapshot, t model.RestoreTe
 			err = json.Unmarshal(description, &fields)
 		}
 		if err == nil {
-			fields["restore_test"], err = json.Marshal(t)
+			fields["restore_test"], err = json.Marshal(struct {
+				model.RestoreTest
+				Compared bool `json:"compared"`
+			}{t, t.Members > 0})
 		}
 		return cmp.Or(err, u.JSON(fields))
 	}
@@ -216,8 +225,11 @@ func printVerdict(u *cli.UI, format string, s backup.Snapshot, t model.RestoreTe
 		}
 		text += "; " + t.Range()
 	}
-	if t.Verdict == model.TestPassed { // otherwise the error follows
-		text += "; " + t.Finding()
+	if t.Verdict != model.TestFailed { // otherwise the error follows
+		text += "; " + cli.Clean(t.Finding())
+	}
+	if t.Verdict == model.TestPassed && t.Members == 0 {
+		text += ", but was not compared with the members"
 	}
 	_, err := fmt.Fprintln(u.Out, text)
 	return err

@@ -117,6 +117,9 @@ func (l *dailyLab) wantVerdict(n *node, want model.TestVerdict) {
 		cmd.Stderr = &said
 		out, err := cmd.Output()
 		l.must(json.Unmarshal(out, &got))
+		if got.Test.Verdict == model.TestNotRun && err == nil {
+			return unless(false, "%s", got.Test.Why)
+		}
 		passes := want == model.TestPassed
 		l.must(unless(got.Test.Verdict == want && got.Name != "" && (err == nil) == passes, "got %s%s and the error %v, want %s", &said, out, err, want))
 		return unless(!passes || got.Test.Members > 0, "%s", &said)
