@@ -154,6 +154,8 @@ type ClusterTracking struct {
 	// State is the cluster's state, and Since is when the cluster entered it.
 	State ClusterState
 	Since time.Time
+	// UnknownSince is since when the state has been unknown, or zero. State then keeps its value for a moment.
+	UnknownSince time.Time
 	// MinoritySince is since when the healthy voters have been fewer than a quorum, or zero.
 	MinoritySince time.Time
 	// Spans has the conditions whose duration changes the advice.

@@ -21,7 +21,7 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict, warnings 
 	a.faults = a.faultsByUrgency()
 	m, row := a.withWarnings(*a.firstFrom(0), warnings)
 	s := model.Summary{
-		State: m.state, Since: stateSince(p, m.state), MayFail: m.mayFail,
+		State: m.state, Since: trackState(p, m.state), MayFail: m.mayFail,
 		Voters: m.voters, Healthy: max(0, m.serving-m.crashing), Desired: a.capacity.Desired,
 		Local: m.local, Fault: a.fault, MayBeCutOff: m.state == model.ClusterDown && mayBeCutOff(a),
 	}.Because(m.reason, m.text, m.step)
@@ -32,7 +32,6 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict, warnings 
 		s.Backup = *backup
 	}
 	tasks := append(a.findNewNodes(m.cause), a.watchKeptInstances()...)
-	p.State.Cluster.State, p.State.Cluster.Since = s.State, s.Since
 	p.State.Cluster.Spans = a.NextSpans()
 	return s, row, tasks
 }
@@ -178,11 +177,19 @@ func both(first, second condition) condition {
 func always(*adviser) bool     { return true }
 func noCause(a *adviser) cause { return a.count }
 
-// stateSince returns when the cluster entered a state. If the cluster had another state until now,
-// the result is the current time.
-func stateSince(p *know.Pass, state model.ClusterState) time.Time {
-	if was := p.State.Cluster; was.State == state {
-		return was.Since
+// trackState returns when the cluster entered a state. Each new voter makes the state unknown until its first
+// probe, so such a moment does not end the state before it.
+func trackState(p *know.Pass, state model.ClusterState) time.Time {
+	t := &p.State.Cluster
+	t.UnknownSince = know.TrackSince(t.UnknownSince, p.Now, state == model.ClusterUnknown)
+	if state == model.ClusterUnknown {
+		if p.Now.Sub(t.UnknownSince) > p.Config.StaleAfter {
+			t.State = state
+		}
+		return t.UnknownSince
 	}
-	return p.Now
+	if t.State != state {
+		t.State, t.Since = state, p.Now
+	}
+	return t.Since
 }
