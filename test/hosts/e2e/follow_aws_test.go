@@ -128,7 +128,7 @@ func (f *Fleet) recoverAsAdvised(ctx context.Context) {
 	f.AllowNewCluster()
 	o.follow(survivor, model.CmdRecover, "^etcd DOWN")
 	f.Settle(ctx)
-	o.expect(o.follow(f.Host(f.followers(ctx)[0]), model.CmdAcceptLoss, "^etcd OK.* continues with the data"), "The loss is accepted.")
+	o.expect(o.follow(f.Host(f.followers(ctx)[0]), model.CmdAcceptLoss, "^etcd OK.* after a recovery"), "The loss is accepted.")
 	o.awaitOK(f.allHosts()...)
 }
 

@@ -44,7 +44,7 @@ func TestOrderOfWarnings(t *testing.T) {
 		"an accepted one":         {[]func(*rulestest.Scene){lacksHooks, accept(problem.NoTerminateHook.Name)}, `has no launch hook`, `explain NoLaunchHook$`},
 		"all are accepted":        {[]func(*rulestest.Scene){nearQuota, accept(model.WarnNearQuota)}, `^ok: .*1 can fail without an outage$`, `^: $`},
 		"an outage behind a wait": {[]func(*rulestest.Scene){nearQuota, (*rulestest.Scene).ThirdIsDown}, `^at-risk: 2 of 3 .*i-3 does not respond; warning NearQuota: the database of i-1 has 90 %`, `^Wait`},
-		"a recovery":              {[]func(*rulestest.Scene){lacksHooks, hasRecovered}, `^ok: .*continues with the data of i-1.*; later writes may be missing$`, `Then run: quorumd accept-loss$`},
+		"a recovery":              {[]func(*rulestest.Scene){lacksHooks, hasRecovered}, `^ok: 3 of 3 voters are healthy, but writes may be missing after a recovery$`, `Then run: quorumd accept-loss$`},
 		"a hint behind a wait":    {[]func(*rulestest.Scene){lacksHooks, (*rulestest.Scene).ThirdIsDown}, `^at-risk: .*i-3 does not respond$`, `^Wait`},
 	} {
 		s := rulestest.NewScene(rulestest.Steady())

@@ -13,6 +13,9 @@ import (
 // This file puts the warnings into the order of the situations. Each situation comes before each warning, and
 // the heavier warning comes first.
 
+// afterRecovery stands for the reports of the recoveries, which are too long for the first line. The warnings have them.
+const afterRecovery say.Phrase = "writes may be missing after a recovery"
+
 func byWeight(warnings []model.Warning) []model.Warning {
 	weight := func(w model.Warning) problem.Traits { return problem.Warning(w.Name).Traits.Weight() }
 	return slices.SortedStableFunc(slices.Values(warnings), func(x, y model.Warning) int { return cmp.Compare(weight(y), weight(x)) })
@@ -34,6 +37,9 @@ func (a *adviser) withWarnings(m match, warnings []model.Warning) (match, Situat
 	if m.step.Kind == model.StepNothing && len(warnings) > 0 {
 		first := warnings[0]
 		m.reason, m.text, m.step = model.Reason(first.Name), causes(first.Name), a.stepFor(first)
+		if first.Name == problem.Recovered.Name {
+			m.text = afterRecovery.With()
+		}
 		row = Situation{Problem: &problem.Problem{Name: problem.OnlyWarning, Runbook: cmp.Or(problem.Warning(first.Name).RunbookOn(a.Config.Platform.Words), row.Runbook)}}
 	} else if w, found := advice.MessageInstead(a.Pass, m.state, m.step, warnings); found {
 		text := say.Join(w.Cause, m.text)
