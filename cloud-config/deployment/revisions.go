@@ -89,7 +89,11 @@ func (h history) with(settings, secretsSum string) history {
 	if last.Settings == settings && last.Secrets == secrets {
 		return h
 	}
-	return append(slices.Clone(h), revision{fmt.Sprintf("%d-%s", numberOf(last.ID)+1, shortSum(last.ID, settings, secrets)), settings, secrets})
+	return append(slices.Clone(h), last.next(settings, secrets))
+}
+
+func (r revision) next(settings, secrets string) revision {
+	return revision{fmt.Sprintf("%d-%s", numberOf(r.ID)+1, shortSum(r.ID, settings, secrets)), settings, secrets}
 }
 
 func (h history) ids() (ids []string) {

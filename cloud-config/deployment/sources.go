@@ -29,6 +29,7 @@ func (c Command) openSources(ctx context.Context, dir string) (s machineSources,
 	if s.history, err = readHistory(dir); err != nil {
 		return s, err
 	}
+	s.history = s.history.withReverted(ctx, dir)
 	if err := c.keepSecretsApart(dir); err != nil {
 		return s, err
 	}
