@@ -21,6 +21,8 @@ var secretPatterns = []*regexp.Regexp{
 	// The account's id can be computed from the id of an access key, a role or a user.
 	regexp.MustCompile(`()\bA(?:KIA|SIA|ROA|IDA|IPA)[0-9A-Z]{16,}`),
 	regexp.MustCompile(`(?i)((?:secret_?access_?key|session_?token|security-token|signature|password|authorization failure message)\\?"?\s?[:=]\s?\\?"?)[\w/+=%-]{8,}`),
+	// This token opens nothing, but a user who checks the report cannot know that.
+	regexp.MustCompile(`(?i)(cluster[_-]token(?:","variable-value)?"?[:=]"?)[\w-]{8,}`),
 	regexp.MustCompile(`(://)[^/\s:@]+:[^/\s@]+@`),
 	// The name of a user or a session is often an address for mail.
 	regexp.MustCompile(`(:(?:assumed-role/[^/\s]+|user)/)[^\s"]*@[^\s"]+`),

@@ -11,6 +11,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	asgtypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
@@ -75,7 +76,11 @@ func (w witness) activities(ctx context.Context) (lines []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range slices.Backward(out.Activities) {
+	repeats := func(a, b asgtypes.Activity) bool { // the group tries a failed launch again and again
+		return a.StatusCode == b.StatusCode && aws.ToString(a.Description) == aws.ToString(b.Description) && aws.ToString(a.StatusMessage) == aws.ToString(b.StatusMessage)
+	}
+	slices.Reverse(out.Activities)
+	for _, a := range slices.CompactFunc(out.Activities, repeats) {
 		lines = append(lines, fmt.Sprintf("%s %s: %s. %s Cause: %s", stamp(a.StartTime), a.StatusCode, aws.ToString(a.Description), aws.ToString(a.StatusMessage), aws.ToString(a.Cause)))
 	}
 	return lines, nil

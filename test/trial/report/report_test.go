@@ -50,6 +50,7 @@ func TestSecrets(t *testing.T) {
 		`{"SecretAccessKey":"abc/def+ghi"}`:                                           "def+ghi",
 		"?X-Amz-Security-Token=abc%2Fdefghi&":                                         "defghi",
 		"Encoded authorization failure message: abc-def_ghi":                          "def_ghi",
+		`"ETCD_INITIAL_CLUSTER_TOKEN","variable-value":"quorumd-fae7d93f"`:            "fae7d93f",
 		"key AGE-SECRET-KEY-1QQQQ":                                                    "1QQQQ",
 		"proxy http://me:open-sesame@proxy:3128":                                      "sesame",
 		"a: -----BEGIN EC PRIVATE KEY-----\na: MHcC\na: -----END EC PRIVATE KEY-----": "MHcC",
