@@ -208,10 +208,17 @@ func (m *Mission) testRestore(ctx context.Context) error {
 	var verified struct {
 		Test model.RestoreTest `json:"restore_test"`
 	}
-	if err := m.readJSON(ctx, "quorumd backup verify --output json", m.nodes[1], &verified); err != nil {
-		return Flaw{err}
+	const attempts = 3 // busy members can give no hash in time
+	for range attempts {
+		verified.Test = model.RestoreTest{}
+		if err := m.readJSON(ctx, "quorumd backup verify --output json", m.nodes[1], &verified); err != nil {
+			return Flaw{err}
+		}
+		if verified.Test.Verdict != model.TestNotRun {
+			break
+		}
 	}
-	if verified.Test.Verdict != model.TestPassed && verified.Test.Verdict != model.TestNotRun { // busy members can give no hash in time
+	if verified.Test.Verdict != model.TestPassed {
 		return Flaw{fmt.Errorf("quorumd backup verify on %s has the verdict %s: %s", m.nodes[1], verified.Test.Verdict, verified.Test.Why)}
 	}
 	if err := m.act(ctx, "quorumd restore --latest --dry-run", m.nodes[1]); err != nil {
