@@ -156,6 +156,14 @@ func (u *uploader) start() *uploader {
 
 func (u *uploader) stop() { u.cancel(); <-u.ended }
 
+// reconnect waits until the uploader's client reaches a member that was killed and started again.
+func (u *uploader) reconnect(m *etcdproc.Member) {
+	for _, err := u.Client.Database(u.l.ctx, m.ClientURL); err != nil; _, err = u.Client.Database(u.l.ctx, m.ClientURL) {
+		sleep.For(u.l.ctx, 50*time.Millisecond)
+		u.l.ok(u.l.ctx.Err())
+	}
+}
+
 // failure waits until the uploader has ended, and returns its error.
 func (u *uploader) failure() error { <-u.ended; return u.err }
 

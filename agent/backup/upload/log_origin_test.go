@@ -37,6 +37,7 @@ func TestLogLeavesSnapshotOfOtherHistory(t *testing.T) {
 	l.etcd.StartAll()
 	c := l.client(m, "")
 	l.puts(c, "/new", 20)
+	u.reconnect(m)
 	u.start().sync()
 	l.puts(c, "/newer", 1)
 	u.sync()

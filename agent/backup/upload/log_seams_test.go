@@ -57,10 +57,7 @@ func TestLogNoticesEmptiedMember(t *testing.T) {
 	l.ok(os.RemoveAll(m.Dir))
 	l.etcd.StartAll()
 	l.puts(l.client(m, ""), "/new", 1)
-	for _, err := u.Client.Database(l.ctx, m.ClientURL); err != nil; _, err = u.Client.Database(l.ctx, m.ClientURL) {
-		sleep.For(l.ctx, 50*time.Millisecond)
-		l.ok(l.ctx.Err())
-	}
+	u.reconnect(m)
 	if close(resume); <-ended == nil {
 		t.Fatal("the uploader reports that the store has all writes, but reads beyond the end of the new log")
 	}
