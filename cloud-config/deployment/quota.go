@@ -17,11 +17,12 @@ import (
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 )
 
-// standardQuota is the code of the quota for the vCPUs of the On-Demand instances that match standardType. The
+// StandardQuota is the code of the quota for the vCPUs of the On-Demand instances that match StandardType. The
 // other families, such as those with a GPU, have quotas of their own.
-const standardQuota = "L-1216C47A"
+const StandardQuota = "L-1216C47A"
 
-var standardType = regexp.MustCompile(`^([acdhimrtz]|im|is)\d`)
+// StandardType matches the instance types that count against [StandardQuota].
+var StandardType = regexp.MustCompile(`^([acdhimrtz]|im|is)\d`)
 
 // smallTypes has the types that init can advise, the best first. Each has at least 4 GiB, and needs no CPU credits.
 var smallTypes = map[architecture][]struct {
@@ -34,7 +35,7 @@ var smallTypes = map[architecture][]struct {
 
 // checkQuota refuses a cluster whose updates the quota would stop. An update launches one more instance than the size.
 func (a account) checkQuota(ctx context.Context, d cloudconfig.Deployment) error {
-	if !standardType.MatchString(d.InstanceType) {
+	if !StandardType.MatchString(d.InstanceType) {
 		return nil
 	}
 	t, err := a.describeType(ctx, d.InstanceType)
@@ -44,12 +45,12 @@ func (a account) checkQuota(ctx context.Context, d cloudconfig.Deployment) error
 	instances := d.Size + 1
 	needed := instances * int(aws.ToInt32(cmp.Or(t.VCpuInfo, &ec2types.VCpuInfo{}).DefaultVCpus))
 	what := fmt.Sprintf("whether the quota has room for the %d vCPUs of an update", needed)
-	out, err := a.quotas.GetServiceQuota(ctx, &servicequotas.GetServiceQuotaInput{ServiceCode: aws.String("ec2"), QuotaCode: aws.String(standardQuota)})
+	out, err := a.quotas.GetServiceQuota(ctx, &servicequotas.GetServiceQuotaInput{ServiceCode: aws.String("ec2"), QuotaCode: aws.String(StandardQuota)})
 	if a.unchecked(what, "servicequotas:GetServiceQuota", err) || out.Quota == nil || out.Quota.Value == nil {
 		return nil
 	}
 	quota := int(*out.Quota.Value)
-	used, err := a.vCPUsOfOthers(ctx, d.Name)
+	used, err := VCPUsOfOthers(ctx, a.ec2, d.Name)
 	if needed+used <= quota {
 		a.unchecked(what, "ec2:DescribeInstances", err)
 		return nil
@@ -60,25 +61,25 @@ func (a account) checkQuota(ctx context.Context, d cloudconfig.Deployment) error
 	}
 	return mistake("an update runs %d instances of %s, which need %d vCPUs, but the quota in %s is %d%s: %srequest a higher quota, and wait until AWS has granted it: %s",
 		instances, d.InstanceType, needed, a.region, quota, others, a.adviseType(ctx, d, (quota-used)/instances),
-		shell.Command("aws service-quotas request-service-quota-increase", "--region", a.region, "--service-code", "ec2", "--quota-code", standardQuota,
+		shell.Command("aws service-quotas request-service-quota-increase", "--region", a.region, "--service-code", "ec2", "--quota-code", StandardQuota,
 			"--desired-value", strconv.Itoa(needed+used)))
 }
 
-// vCPUsOfOthers returns how much of the quota the instances outside a group use. After an error, that is a lower bound.
-func (a account) vCPUsOfOthers(ctx context.Context, group string) (used int, _ error) {
+// VCPUsOfOthers returns how much of the quota the instances outside a group use. After an error, that is a lower bound.
+func VCPUsOfOthers(ctx context.Context, client *ec2.Client, group string) (used int, _ error) {
 	isOwn := func(t ec2types.Tag) bool {
 		return aws.ToString(t.Key) == "aws:autoscaling:groupName" && aws.ToString(t.Value) == group
 	}
 	in := &ec2.DescribeInstancesInput{MaxResults: aws.Int32(1000), Filters: []ec2types.Filter{filter("instance-state-name", "pending", "running")}}
 	for more := true; more; more = aws.ToString(in.NextToken) != "" {
-		out, err := a.ec2.DescribeInstances(ctx, in)
+		out, err := client.DescribeInstances(ctx, in)
 		if err != nil {
 			return used, err
 		}
 		for _, r := range out.Reservations {
 			for _, i := range r.Instances {
 				isOnDemand := i.InstanceLifecycle == "" && (i.Placement == nil || i.Placement.Tenancy != ec2types.TenancyHost)
-				if isOnDemand && standardType.MatchString(string(i.InstanceType)) && i.CpuOptions != nil && !slices.ContainsFunc(i.Tags, isOwn) {
+				if isOnDemand && StandardType.MatchString(string(i.InstanceType)) && i.CpuOptions != nil && !slices.ContainsFunc(i.Tags, isOwn) {
 					used += int(aws.ToInt32(i.CpuOptions.CoreCount) * aws.ToInt32(i.CpuOptions.ThreadsPerCore))
 				}
 			}

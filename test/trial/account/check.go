@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,19 +15,16 @@ import (
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"github.com/aws/aws-sdk-go-v2/service/servicequotas"
 
+	"github.com/quorumd/quorumd/cloud-config/deployment"
 	"github.com/quorumd/quorumd/test/trial/plan"
 )
 
 const (
 	// neededInstances are the members, one more node, and the client. An update uses more only if the quota allows it.
 	neededInstances = plan.Size + 2
-	quotaCode       = "L-1216C47A"
 	// These are list prices in us-east-1. An instance also has disks and a public address.
 	dollarsPerVCPUHour, dollarsPerInstanceHour = 0.058, 0.013
 )
-
-// standardTypes matches the types that count against the quota.
-var standardTypes = regexp.MustCompile(`^(?:[acdhmrtz]|i[ms]?)\d`)
 
 // Check implements [plan.Account].
 func (a *Account) Check(ctx context.Context) (offer plan.Offer, err error) {
@@ -75,18 +71,12 @@ func (a *Account) Check(ctx context.Context) (offer plan.Offer, err error) {
 
 // freeVCPUs returns how much of the quota for standard On-Demand instances is not in use.
 func (a *Account) freeVCPUs(ctx context.Context) (int, error) {
-	out, err := servicequotas.NewFromConfig(a.spec.AWS).GetServiceQuota(ctx, &servicequotas.GetServiceQuotaInput{ServiceCode: aws.String("ec2"), QuotaCode: aws.String(quotaCode)})
+	out, err := servicequotas.NewFromConfig(a.spec.AWS).GetServiceQuota(ctx, &servicequotas.GetServiceQuotaInput{ServiceCode: aws.String("ec2"), QuotaCode: aws.String(deployment.StandardQuota)})
 	if err != nil {
 		return 0, err
 	}
-	running, err := a.instances(ctx, filter("instance-state-name", "pending", "running"))
-	free := int(aws.ToFloat64(out.Quota.Value))
-	for _, i := range running {
-		if i.InstanceLifecycle == "" && i.CpuOptions != nil && standardTypes.MatchString(string(i.InstanceType)) {
-			free -= int(aws.ToInt32(i.CpuOptions.CoreCount) * aws.ToInt32(i.CpuOptions.ThreadsPerCore))
-		}
-	}
-	return free, err
+	used, err := deployment.VCPUsOfOthers(ctx, a.ec2, a.spec.Name)
+	return int(aws.ToFloat64(out.Quota.Value)) - used, err
 }
 
 func (a *Account) instances(ctx context.Context, filters []ec2types.Filter) (all []ec2types.Instance, err error) {
@@ -128,8 +118,8 @@ func (a *Account) checkType(ctx context.Context, name string, free int) (vCPUs i
 		return 0, errors.New("the trial needs a type for x86_64")
 	}
 	vCPUs = int(aws.ToInt32(out.InstanceTypes[0].VCpuInfo.DefaultVCpus))
-	if standardTypes.MatchString(name) && neededInstances*vCPUs > free {
-		return 0, fmt.Errorf("%d instances need %d vCPUs, but the quota %s of EC2 has only %d left", neededInstances, neededInstances*vCPUs, quotaCode, free)
+	if deployment.StandardType.MatchString(name) && neededInstances*vCPUs > free {
+		return 0, fmt.Errorf("%d instances need %d vCPUs, but the quota %s of EC2 has only %d left", neededInstances, neededInstances*vCPUs, deployment.StandardQuota, free)
 	}
 	return vCPUs, a.chooseZones(ctx, name)
 }
