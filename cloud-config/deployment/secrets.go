@@ -77,10 +77,7 @@ func (c Command) keepSecretsApart(dir string) error {
 		c.Say("Moved %s to %s, which stays out of Git (docs/machines.md, Keep the directory in Git).", strings.Join(moved, ", "), inSecrets(dir))
 	}
 	linkSecrets(dir)
-	if file := filepath.Join(dir, ignoreFile); !exists(file) || needsRules(file) {
-		return durable.WriteFile(file, []byte(settingsForGit), 0o644)
-	}
-	return nil
+	return repairRules(filepath.Join(dir, ignoreFile))
 }
 
 func isSecret(name string) bool {
@@ -92,11 +89,22 @@ func isThere(file string) bool {
 	return !errors.Is(err, fs.ErrNotExist) // the next step reports each other error
 }
 
-// needsRules recognizes the file of the earlier releases, and an empty one, with which Git would get install.sh.
-func needsRules(file string) bool {
-	text, err := smallfile.Read(file, smallfile.MaxText) // an unreadable file stays
-	rules := strings.Join(strings.Fields(string(smallfile.UTF8(text))), " ")
-	return err == nil && rules == "" || rules == "# Several files here contain the key of the CA. *"
+// repairRules replaces the .gitignore of the earlier releases, and each one with which Git would get install.sh
+// although the operator has not chosen that. Git finds no rule in UTF-16, or in lines that end with only a CR.
+func repairRules(file string) error {
+	saved, err := smallfile.Read(file, smallfile.MaxText)
+	if err != nil && exists(file) {
+		return nil // an unreadable file stays
+	}
+	rules := smallfile.Text(saved)
+	switch strings.Join(strings.Fields(rules), " ") {
+	case "", "# Several files here contain the key of the CA. *":
+		rules = settingsForGit
+	}
+	if rules == strings.ReplaceAll(string(saved), "\r\n", "\n") {
+		return nil
+	}
+	return durable.WriteFile(file, []byte(rules), 0o644)
 }
 
 // linkSecrets keeps the earlier paths working. It ignores errors, because quorumd reads no link, and some file systems have none.

@@ -56,3 +56,20 @@ func TestSecretsMoveAfterInterruption(t *testing.T) {
 		}
 	}
 }
+
+func TestRulesThatGitCannotRead(t *testing.T) {
+	for saved, want := range map[string]string{
+		"\n":                     settingsForGit,
+		"# mine\r/*\r":           "# mine\n/*\n",
+		"\xff\xfe*\x00\n\x00":    "*\n",
+		"# for Windows\r\n*\r\n": "# for Windows\r\n*\r\n",
+	} {
+		dir := t.TempDir()
+		must(t, os.WriteFile(filepath.Join(dir, "ca.pem"), nil, 0o600))
+		must(t, os.WriteFile(filepath.Join(dir, ignoreFile), []byte(saved), 0o644))
+		must(t, Command{Say: func(string, ...any) {}}.keepSecretsApart(dir))
+		if got, _ := os.ReadFile(filepath.Join(dir, ignoreFile)); string(got) != want {
+			t.Errorf("%q has become %q, want %q", saved, got, want)
+		}
+	}
+}

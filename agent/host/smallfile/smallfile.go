@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"unicode/utf16"
 )
 
@@ -75,4 +76,9 @@ func UTF8(data []byte) []byte {
 		data = []byte(string(utf16.Decode(units)))
 	}
 	return bytes.TrimPrefix(data, []byte(mark))
+}
+
+// Text is like [UTF8], and also replaces the line ends of other systems, which systemd and YAML accept.
+func Text(data []byte) string {
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(UTF8(data)))
 }
