@@ -96,7 +96,7 @@ func (d Deployment) machineConfig(s machineSystem, in MachineInput) ([]byte, con
 	if err != nil {
 		return nil, config.Config{}, err
 	}
-	own := strings.TrimRight(unixText(in.Config), "\n") + "\n"
+	own := strings.TrimRight(smallfile.Text(in.Config), "\n") + "\n"
 	text := fmt.Appendf([]byte(own), "\n"+addedKeysHead+"\ncluster: %q\ncertificates.ca: %s\ncertificates.dir: %s\nplatform.kind: static\nplatform.nodes:\n",
 		d.Name, machineCA, s.certificates)
 	for _, e := range entries {

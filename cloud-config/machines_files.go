@@ -7,6 +7,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/quorumd/quorumd/agent/host/smallfile"
 )
 
 // This file gives each machine the operator's own files, so that a new machine needs nothing but the directory.
@@ -48,7 +50,7 @@ func (b *builder) ownFiles(all []File) {
 	for _, f := range all {
 		b.err = cmp.Or(b.err, b.checkOwnFile(f))
 		if f.Name == EnvironmentFile {
-			f.Content = []byte(unixText(f.Content))
+			f.Content = []byte(smallfile.Text(f.Content))
 			_, err := variablesOf(f)
 			b.err = cmp.Or(b.err, err)
 			b.file(environmentDropIn, 0o644, "[Service]\nEnvironmentFile=-"+machineOwnDir+f.Name+"\n")
@@ -83,7 +85,7 @@ func (b *builder) checkOwnFile(f File) error {
 // content of a line, because it can be secret.
 func variablesOf(f File) (map[string]string, error) {
 	all := map[string]string{}
-	for i, line := range strings.Split(unixText(f.Content), "\n") {
+	for i, line := range strings.Split(smallfile.Text(f.Content), "\n") {
 		line = strings.TrimSpace(line)
 		switch parts := variablePattern.FindStringSubmatch(line); {
 		case line == "" || line[0] == '#' || line[0] == ';':
@@ -101,7 +103,7 @@ func variablesOf(f File) (map[string]string, error) {
 // commentWarnings names the lines of an EnvironmentFile whose value seems to end with a comment. That is no error,
 // because a value can really contain such a text.
 func commentWarnings(f File) (warnings []string) {
-	for i, line := range strings.Split(unixText(f.Content), "\n") {
+	for i, line := range strings.Split(smallfile.Text(f.Content), "\n") {
 		if parts := variablePattern.FindStringSubmatch(strings.TrimSpace(line)); parts != nil && commentPattern.MatchString(parts[2]) {
 			warnings = append(warnings, fmt.Sprintf("%s:%d: systemd makes the comment a part of the value of %s: move it to a line of its own, "+
 				"or put the whole value in quotes, and update again", f.Name, i+1, parts[1]))

@@ -115,7 +115,7 @@ func disablingPreset(own ignitionfile.File, name string) string {
 			break
 		}
 		content, _ := own.Read(e)
-		for i, line := range strings.Split(unixText(content), "\n") {
+		for i, line := range strings.Split(smallfile.Text(content), "\n") {
 			words := strings.Fields(line)
 			if len(words) < 2 || !slices.Contains([]string{"enable", "disable", "ignore"}, words[0]) {
 				continue
@@ -134,13 +134,8 @@ func disablingPreset(own ignitionfile.File, name string) string {
 // settingsOf returns the settings of a unit or a drop-in, as far as they are valid.
 func settingsOf(content []byte) []*sdunit.UnitOption {
 	// systemd skips a line that is no setting, but the library would stop there.
-	settings, _ := sdunit.DeserializeOptions(strings.NewReader(strayLinePattern.ReplaceAllString(unixText(content), "$1")))
+	settings, _ := sdunit.DeserializeOptions(strings.NewReader(strayLinePattern.ReplaceAllString(smallfile.Text(content), "$1")))
 	return settings
-}
-
-// unixText accepts each kind of line end, as systemd and YAML do.
-func unixText(content []byte) string {
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(smallfile.UTF8(content)))
 }
 
 // strayLinePattern matches a line without a setting or a section. Its group keeps a value of several lines.

@@ -106,7 +106,7 @@ func (b *builder) locksmithMistakes(own ignitionfile.File) []string {
 // lastValue returns the first word that a file assigns to a variable last. It also accepts the forms of a shell and of a
 // unit, because they show the same intent.
 func lastValue(content []byte, name string) (value string, set bool) {
-	all := pattern(`(?m)^(?:[^#;\n]*[ \t"'=])?` + name + `[ \t]*=[ \t]*["']?([\w-]*)`).FindAllStringSubmatch(unixText(content))
+	all := pattern(`(?m)^(?:[^#;\n]*[ \t"'=])?` + name + `[ \t]*=[ \t]*["']?([\w-]*)`).FindAllStringSubmatch(smallfile.Text(content))
 	if len(all) == 0 {
 		return "", false
 	}

@@ -48,7 +48,7 @@ func readHistory(dir string) (h history, err error) {
 		return nil, err
 	}
 	revisionLine := regexp.MustCompile(`^(\d+-[0-9a-f]+)\s+([0-9a-f]+)\s+(\d+-[0-9a-f]+)$`)
-	for i, line := range regexp.MustCompile(`\r\n?|\n`).Split(string(smallfile.UTF8(text)), -1) {
+	for i, line := range strings.Split(smallfile.Text(text), "\n") {
 		line = strings.TrimSpace(line)
 		if parts := revisionLine.FindStringSubmatch(line); parts != nil {
 			h = append(h, revision{parts[1], parts[2], parts[3]})
