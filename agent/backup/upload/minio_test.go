@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -86,8 +87,13 @@ func TestMinIO(t *testing.T) {
 
 func (l minioLab) tryConditions() {
 	l.ok(l.store.TryEmergencyWrites(l.ctx, l.id))
-	if versions := got(l.Direct.ListObjectVersions(l.ctx, &s3.ListObjectVersionsInput{Bucket: aws.String(s3proc.Bucket)})); len(versions.Versions) != 1 {
-		l.Errorf("after the conditional write, the bucket has %d versions, want only the record", len(versions.Versions))
+	var versions []string
+	for _, v := range got(l.Direct.ListObjectVersions(l.ctx, &s3.ListObjectVersionsInput{Bucket: aws.String(s3proc.Bucket)})).Versions {
+		versions = append(versions, strings.TrimPrefix(*v.Key, "etcd/"))
+	}
+	want := []string{"clusters/" + l.id.String() + ".json", "clusters/doctor", "final/doctor", "successors/doctor"}
+	if !slices.Equal(slices.Sorted(slices.Values(versions)), slices.Sorted(slices.Values(want))) {
+		l.Errorf("after the conditional write, the bucket has versions of %v, want one each of %v", versions, want)
 	}
 	for _, value := range []string{"first", "second"} {
 		if have := string(got(l.store.Claim(l.ctx, 0xdead, []byte(value)))); have != "first" {
