@@ -197,7 +197,8 @@ func (s *Store) rangeDirs(ctx context.Context, cluster model.ClusterID) iter.Seq
 // errEmptied means that a directory is listed, but has no files. Thousands of others can be like it.
 var errEmptied = errors.New("the directory is empty")
 
-// findEnd sets End and Mark. That takes three lists, unless the newest segments were deleted.
+// findEnd sets End and Mark. That takes three lists, unless the newest segments were deleted. A server that
+// still lists deleted directories needs one more for each billion entries.
 func (s *Store) findEnd(ctx context.Context, r *LogRange) error {
 	_, err := s.walkBack(ctx, *r, r.dir(), func(g Segment) bool {
 		if r.End.First == 0 {

@@ -98,6 +98,7 @@ func measureEncrypt(ctx context.Context, b *bench) error {
 }
 
 // measureEncryptedReplay compares replays of many small segments, each of which has its own key, and of a few large ones.
+// The header of a segment nearly doubles the CPU time for a small one, so thousands of nearly empty ones can exceed the limit.
 func measureEncryptedReplay(ctx context.Context, b *bench) error {
 	const quietSegments, quietWrites = 90, 10 // 90 segments are between two snapshots with the settings of quorumd init
 	withLog := func(c *processhosts.Config) {
