@@ -256,7 +256,8 @@ func (a *agent) moveLeader(c *cluster, call *call, from, id model.MemberID) erro
 		return errLeader
 	}
 	_, counted := call.act.(model.RelieveLeader)
-	a.w.report(LeaderMoves{Cluster: c.id, From: c.host(from).id, To: c.host(id).id, Began: call.began, Differed: a.w.data.flaws > 0, Counted: counted})
+	a.w.report(LeaderMoves{Cluster: c.id, From: c.host(from).id, To: c.host(id).id, Began: call.began, Differed: a.w.data.flaws > 0, Counted: counted,
+		RemovalRequested: a.awaitsRemovalOf(from)})
 	c.saveIndex()
 	c.moveTo(id)
 	a.logf("leadership moves to %s", to.name)

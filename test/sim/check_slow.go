@@ -49,6 +49,8 @@ type LeaderMoves struct {
 	Differed bool
 	// Counted reports whether the request has also written the count of the moves. Such a move is always optional.
 	Counted bool
+	// RemovalRequested reports whether quorumd remove waits at that agent for the member of From.
+	RemovalRequested bool
 }
 
 func (e LeaderMoves) check(c *Checker, at time.Duration) {
@@ -84,7 +86,7 @@ func (c *Checker) isOptional(e LeaderMoves, s *clusterSeen, w window) bool {
 		return is.NoSpace || is.CorruptAlarm || slices.ContainsFunc(is.Holders, func(h model.Holder) bool { return h.Instance == e.From })
 	})
 	// An agent can still act on a termination that was canceled.
-	explained := needed || e.Differed || from.terminating.sometime(window{0, w.until}, isTrue)
+	explained := needed || e.Differed || e.RemovalRequested || from.terminating.sometime(window{0, w.until}, isTrue)
 	return !explained && from.slow.sometime(w, isTrue)
 }
 

@@ -70,10 +70,15 @@ func (m *machine) requestRemoval(node model.InstanceID) {
 // isRequestedRemoval reports whether an action removes a member for which an operator waits at this agent.
 func (a *agent) isRequestedRemoval(act model.Action) bool {
 	r, removes := act.(model.RemoveMember)
-	if !removes || a.w.static == nil {
+	return removes && a.awaitsRemovalOf(r.Member)
+}
+
+// awaitsRemovalOf reports whether an operator waits at this agent for the removal of another node's member.
+func (a *agent) awaitsRemovalOf(member model.MemberID) bool {
+	if a.w.static == nil {
 		return false
 	}
-	node := a.w.instanceOf(r.Member)
+	node := a.w.instanceOf(member)
 	return node != a.m.id && a.w.static.removals[[2]model.InstanceID{a.m.id, node}] > 0
 }
 

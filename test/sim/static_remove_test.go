@@ -71,6 +71,17 @@ func TestStaticRemove(t *testing.T) {
 			w.removeAndWait(a, d)
 			w.removeAndWait(a, e)
 		},
+		"the one that leads is slow": func(w *world, a, _, d, e *machine) {
+			w.unlist(d, e)
+			c := w.current()
+			c.moveTo(d.disk.data.member)
+			c.settle()
+			w.wait(time.Minute)
+			w.slowDisk(d, time.Minute)
+			w.wait(10 * time.Second)
+			w.removeAndWait(a, d)
+			w.removeAndWait(a, e)
+		},
 		"both are off, and one holds the lock": func(w *world, a, _, d, e *machine) {
 			w.forgetLock(e)
 			w.wait(time.Minute)
