@@ -16,7 +16,9 @@ type group struct {
 	name    string
 	ends    bool // the group is being deleted
 	desired int
-	tag     string // the cluster id in the tag quorumd:cluster-id
+	// zeroSince is when the desired capacity last became 0.
+	zeroSince time.Duration
+	tag       string // the cluster id in the tag quorumd:cluster-id
 	// detached are the instances that the tag names in addition to the cluster's id.
 	detached []model.InstanceID
 	permit   model.Permit // what the tag has in place of an id, after quorumd bootstrap --fresh
@@ -244,7 +246,7 @@ func (g *group) scheduleExpiry(i *item, h model.Hook) {
 		unclear := m.disk.record.Member == 0 && !m.w.hasLeader() // no member can say whose data it is
 		foreign := (m.disk.record.Instance != m.id || unclear) && !m.disk.data.empty()
 		justGotSuccessor := m.onlyVoterUntil > 0 && m.w.now-m.onlyVoterUntil < 5*time.Second
-		onlyVoter := m.w.lastVoter(m) || justGotSuccessor
+		onlyVoter := m.w.lastVoter(m) || m.w.awaitsEnd(m) || justGotSuccessor
 		last := onlyVoter || m.disk.record.Recovery.Open() || foreign
 		able := m.w.hadTimeForHook(m, i.opened, h.Timeout)
 		g.w.logf(m.id, "hook %s expires (the agent had time to complete it: %t, last voter: %t)", h.Name, able, last)
@@ -394,7 +396,8 @@ func (g *group) delete() {
 	if g.w.group.tag == "" {
 		g.w.noteLostTag()
 	}
-	g.ends, g.desired = true, 0
+	g.ends = true
+	g.setDesired(0)
 	for _, i := range slices.Clone(g.items) {
 		g.terminate(i)
 	}
@@ -413,6 +416,13 @@ func (w *world) scheduleGroups() {
 // resize simulates SetDesiredCapacity.
 func (g *group) resize(n int) {
 	g.w.logf("", "desired %d -> %d", g.desired, n)
-	g.desired = n
+	g.setDesired(n)
 	g.changed()
+}
+
+func (g *group) setDesired(n int) {
+	if n == 0 && g.desired > 0 {
+		g.zeroSince = g.w.now
+	}
+	g.desired = n
 }

@@ -98,11 +98,17 @@ func (w *world) tagged(id string) bool {
 }
 
 // lastVoter reports whether a machine has the only voter, and the desired capacity is not 0.
-func (w *world) lastVoter(m *machine) bool {
+func (w *world) lastVoter(m *machine) bool { return w.group.desired > 0 && w.onlyVoter(m) }
+
+// awaitsEnd reports whether a machine has the only voter, which must stay because the desired capacity has only just become 0.
+func (w *world) awaitsEnd(m *machine) bool {
+	return w.group.desired == 0 && w.now < w.group.zeroSince+w.cfg.ZeroWait && w.onlyVoter(m)
+}
+
+func (w *world) onlyVoter(m *machine) bool {
 	for _, c := range w.clusters {
 		e := c.find(m.disk.data.member)
-		isOnlyVoter := e != nil && !e.learner && c.voters() == 1
-		if isOnlyVoter && w.group.desired > 0 {
+		if e != nil && !e.learner && c.voters() == 1 {
 			return true
 		}
 	}
