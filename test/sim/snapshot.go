@@ -82,7 +82,7 @@ func (w *world) requestRestore(losses int) {
 		})
 		w.group.changed()
 		for _, m := range w.notTerminated() {
-			if c := m.cluster(); c != nil && w.lossReason() != "" && c.find(m.disk.data.member).learner {
+			if m.isListed() && w.lossReason() != "" && m.cluster().find(m.disk.data.member).learner {
 				m.terminate() // an operator must terminate a learner whose cluster has no voter left
 				continue
 			}
