@@ -102,6 +102,7 @@ func (o *ownMachines) replaceLostCA() {
 	o.t.Log("the key is lost")
 	a := o.all[0]
 	o.computer.run("cp /root/trusted.pem /root/old.crt; " + o.typed(tlsPage, "> step1.pem"))
+	o.computer.run("cd /root; openssl x509 -in step3.pem >new.crt")
 	for _, step := range []string{"step1.pem", "step2.pem", "step3.pem"} {
 		for _, m := range o.all {
 			o.must(m.WriteFile("/root/step.pem", []byte(o.computer.run("cat /root/"+step)+"\n"), 0o600))
