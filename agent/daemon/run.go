@@ -290,6 +290,7 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 	}, all.Deps)
 	running.SetBreaks(breaks.Breaks())
 	running.SetSettings(n.loaded.SharedSettings())
+	running.SetEarlierReturns(n.store.LoadReturns())
 	n.watchBackupKeys(ctx, g, running)
 	n.watchFiles(ctx, g, running)
 	n.loop.Store(running)
@@ -301,6 +302,9 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 	g.Go(func() error { n.testRestores(ctx, self, p); return nil })
 	g.Go(func() error { n.linkRestored(ctx, rec.Cluster); return nil })
 	go n.recordSuccession(ctx) // reads etcd's disk, which must not delay the end of the agent if it hangs
+	if !n.cfg.Worker() {
+		go n.noteReturns(ctx) // a disk that hangs must not delay the end of the agent
+	}
 	if all.Control != nil {
 		g.Go(func() error { n.followDefaults(ctx, p); return nil })
 	}

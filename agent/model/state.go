@@ -95,6 +95,8 @@ type DisruptState struct {
 	// CrashesSeen and BootSeen are the values of Unit.Crashes and Unit.NewBoot that Absences already reflects.
 	CrashesSeen int
 	BootSeen    bool
+	// ReturnsSeen reports whether Absences already reflects View.EarlierReturns.
+	ReturnsSeen bool
 }
 
 // VerifyState is what package verify remembers about the voters' data.

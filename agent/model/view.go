@@ -53,6 +53,8 @@ type View struct {
 	Breaks []Break
 	// BackupKeys is what this agent tells the others about the encryption of backups.
 	BackupKeys BackupKeys
+	// EarlierReturns is the last Decision.Returns that an earlier process of this agent has saved.
+	EarlierReturns []Return
 	// OutdatedFiles are the files that a rollback of the system has taken back in time. They are for advice only.
 	OutdatedFiles []string
 	// Settings has a checksum for each key that all members should have in common, unless it has its default. It is for advice only.

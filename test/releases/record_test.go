@@ -62,6 +62,7 @@ var packageTests = []struct{ name, pkg, source string }{
 	{"records", "agent/host/record", saveRecords},
 	{"starts", "agent/host/record", saveStarts},
 	{"notes", "agent/host/record", saveNotes},
+	{"returns", "agent/host/record", saveReturns},
 	{"static", "agent/host/static", saveStatic},
 	{"srv", "agent/host/static", saveSRV},
 	{"breaks", "agent/backup/breakwatch", saveBreaks},

@@ -34,6 +34,18 @@ func TestSaveForLaterReleases(t *testing.T) {
 }
 `
 
+// saveReturns writes that a voter has just returned.
+const saveReturns = `package record
+
+import ("os"; "testing"; "time"; "github.com/quorumd/quorumd/agent/model")
+
+func TestSaveForLaterReleases(t *testing.T) {
+	if err := (Store{Dir: os.Getenv("SAMPLE_DIR")}).SaveReturns([]model.Return{{Member: 2, Until: time.Unix(1e9, 0).UTC()}}); err != nil {
+		t.Fatal(err)
+	}
+}
+`
+
 // saveBreaks writes what the node a knows about a settled break and an open one.
 const saveBreaks = `package breakwatch
 

@@ -69,6 +69,10 @@ func opensNotes(t *testing.T, dir string) {
 	wantSame(t, "later-log.json", s.LoadLaterLog(), record.LaterLog{Cluster: 0xa, Node: "b", Until: at})
 }
 
+func opensReturns(t *testing.T, dir string) {
+	wantSame(t, "returns.json", record.Store{Dir: dir}.LoadReturns(), []model.Return{{Member: 2, Until: time.Unix(1e9, 0)}})
+}
+
 func opensBreaks(t *testing.T, dir string) {
 	point := func(n int64) model.LogPoint {
 		return model.LogPoint{Term: 2, Index: uint64(10 * n), Revision: n, Time: time.Unix(1e9+n, 0)}

@@ -57,6 +57,7 @@ var readers = map[string]func(t *testing.T, path string){
 	"unfinished-ca.pem": opensReplacedCA("twice-replaced-ca.pem", "forgotten-ca.pem"),
 
 	"notes":               opensNotes,
+	"returns":             opensReturns,
 	"breaks":              opensBreaks,
 	"rollback":            opensRollback,
 	"issued":              opensIssued,

@@ -95,7 +95,9 @@ func (s *clusterSeen) returnedBy(cut powerCutSeen, t time.Duration) bool {
 
 func (a *agent) publishReturns(all []model.Return) {
 	if !slices.Equal(all, a.returns) {
-		a.returns = all
+		if a.returns = all; len(all) > 0 {
+			a.m.disk.returns = all
+		}
 		a.w.touch(model.SourcePeers)
 	}
 }
@@ -108,4 +110,6 @@ func absenceVariants() (all []Variant) {
 	return all
 }
 
-func forgetAbsences(s *model.State) { s.Absences, s.BootSeen, s.CrashesSeen = nil, true, math.MaxInt }
+func forgetAbsences(s *model.State) {
+	s.Absences, s.BootSeen, s.ReturnsSeen, s.CrashesSeen = nil, true, true, math.MaxInt
+}

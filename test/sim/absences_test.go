@@ -83,6 +83,19 @@ func TestAbsences(t *testing.T) {
 			all[1].restartAgent(time.Second)
 			all[2].restartAgent(time.Second)
 		}),
+		{name: "all agents restart after the return", voters: 3, before: before, broken: forgets, play: func(w *world, all []*machine) error {
+			w.wait(time.Minute)
+			all[2].cutPower(time.Minute)
+			if err := returns(w); err != nil {
+				return err
+			}
+			w.after(20*time.Second, func() {
+				for _, m := range all {
+					m.restartAgent(time.Second)
+				}
+			})
+			return w.rebootsAfterCalm(all[1])
+		}},
 	})
 }
 

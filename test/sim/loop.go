@@ -110,7 +110,7 @@ func (m *machine) startAgent() {
 	a := &agent{Core: core.New(cfg, time.Second, self, m.disk.record, m.clock()), w: m.w, m: m, alive: true,
 		tasks: map[model.Task]int{}, queued: map[bool]*cluster{}, calmActions: map[string]int{}, answers: map[string]func(model.AnswerRequest, bool){}}
 	a.sawTerminated = map[model.InstanceID]bool{}
-	a.View.StoreUse.ID = m.storeID()
+	a.View.StoreUse.ID, a.View.EarlierReturns = m.storeID(), m.disk.returns
 	a.Next, a.requests = a.decide, map[string]model.RequestKind{}
 	if m.disk.evidenceOf == m.id {
 		a.informed.received = m.disk.evidence

@@ -104,6 +104,8 @@ type disk struct {
 	crashes int
 	// ranInBoot is the boot in which an agent has last seen etcd run.
 	ranInBoot string
+	// returns are the last ones that an agent has saved.
+	returns []model.Return
 }
 
 // data is etcd's data directory.

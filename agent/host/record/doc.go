@@ -9,6 +9,7 @@
 //	etcd-forbidden   the last permit after the agent has withdrawn it
 //	was-adopted      the node's name, after it has given up an adopted member
 //	crashes.json     how often etcd has crashed of late
+//	returns.json     the voters that have last returned from an absence without the lock
 //	served.json      the program and the settings with which etcd runs, and has last served
 //	tls.json         that the member has refused plain text, and must not accept it again
 //	files.json       the checksums of the node's files in /etc, and which of them have gone back in time

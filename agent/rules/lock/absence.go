@@ -12,7 +12,8 @@ import (
 
 // A voter that has just been away without the lock can fail again, as with a bad power supply. Each agent watches
 // all voters, so that the absent node needs no agent. It publishes what it has seen itself, so that an agent which
-// has just started knows it, too. Only a node's own agent also sees an absence that is shorter than two probes.
+// has just started knows it, too. It also saves that, because all agents can restart at once. Only a node's own agent
+// also sees an absence that is shorter than two probes.
 
 // trackAbsences updates State.Absences.
 func trackAbsences(p *know.Pass) {
@@ -26,6 +27,9 @@ func trackAbsences(p *know.Pass) {
 			continue
 		}
 		a, isOwn := p.State.Absences[m.ID], m.ID == p.Own
+		if !p.State.ReturnsSeen {
+			a = earlierAbsence(p, m.ID)
+		}
 		isPlanned := planned.Has(p.List.Instance(m))
 		// Without a quorum, an agent cannot tell whether the other voter is cut off, or its own node.
 		canTell := isOwn || p.View.Lock.Known()
@@ -46,7 +50,19 @@ func trackAbsences(p *know.Pass) {
 			next[m.ID] = a
 		}
 	}
-	p.State.Absences = next
+	p.State.Absences, p.State.ReturnsSeen = next, true
+}
+
+// earlierAbsence returns what the previous agent process has seen of a voter. It ignores a return that seems to be in
+// the future, because a clock that was wrong must not cause a longer wait.
+func earlierAbsence(p *know.Pass, id model.MemberID) model.Absence {
+	r, found := know.First(p.View.EarlierReturns, func(r model.Return) bool { return r.Member == id })
+	since := r.Until.Add(-waits.Stable)
+	if !found || since.After(p.Now) {
+		return model.Absence{}
+	}
+	// Like all other times, this one must follow the monotonic clock from now on.
+	return model.Absence{Away: true, BackSince: p.Now.Add(-p.Now.Sub(since))}
 }
 
 // ownEtcdHasEnded reports each crash of this node's etcd and each new boot of its machine once.
