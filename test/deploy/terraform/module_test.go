@@ -315,8 +315,11 @@ func TestUpdateOfDirectory(t *testing.T) {
 	encode := func(text string) []byte { return base64.StdEncoding.AppendEncode(nil, []byte(text)) }
 	was.Storage = bytes.Replace(was.Storage, encode(old), encode(old+"backup.kms_key: "+key+"\ncertificates.kms_key: "+key+"\n"), 1)
 	is.Systemd.Units = slices.DeleteFunc(is.Systemd.Units, func(u ignitionUnit) bool { return u.Name == "docker.service" })
+	was.edit("20-quorumd-stop.conf", "[Service]\n", "[Service]\nEnvironment=HTTP_PROXY= HTTPS_PROXY= http_proxy= https_proxy=\n")
+	was.edit("quorumd.service", " setrlimit\n", " setrlimit setpriority\n")
+	was.edit("quorumd-doctor.service", "ProtectSystem=strict\nReadWritePaths=/var/lib\n", "ProtectSystem=full\n")
 	if diff := cmp.Diff(was, is); diff != "" {
-		t.Errorf("the update has changed more of the user data than Docker's unit and the key (-before +after):\n%s", diff)
+		t.Errorf("the update has changed more of the user data than these units and the key (-before +after):\n%s", diff)
 	}
 	nodes.check(t, "222", 1)
 	if id := c.group(t).Tags["quorumd:cluster-id"]; id != "a1" {
@@ -335,6 +338,21 @@ type ignitionUnit struct {
 	Name, Contents string
 	Enabled, Mask  bool
 	Dropins        []struct{ Name, Contents string }
+}
+
+// edit replaces a text in the unit or the drop-in with this name.
+func (c *ignition) edit(name, old, text string) {
+	for i := range c.Systemd.Units {
+		u := &c.Systemd.Units[i]
+		if u.Name == name {
+			u.Contents = strings.Replace(u.Contents, old, text, 1)
+		}
+		for j, d := range u.Dropins {
+			if d.Name == name {
+				u.Dropins[j].Contents = strings.Replace(d.Contents, old, text, 1)
+			}
+		}
+	}
 }
 
 // userData returns the user data of a directory without a module. It fails for a part that type ignition lacks.

@@ -159,7 +159,7 @@ func TestApply(t *testing.T) {
 		r.terraform(t, "apply", "-auto-approve", "-var", "size=5")
 	})
 	step("a replacement gets the tags of the file, and no copy of the id", group{3, tags{"quorumd:cluster": "payments"}}, func(t *testing.T) {
-		r.write(t, "etcd.tf", edit(t, withTag(generated, "quorumd:cluster", "payments"), "prevent_destroy = true", ""))
+		r.write(t, "etcd.tf", edit(t, withTag(generated, "quorumd:cluster", "payments"), "its data.\n    prevent_destroy = true", "its data."))
 		r.write(t, "user.tf", usersFile)
 		r.terraform(t, "apply", "-auto-approve", "-replace", "aws_autoscaling_group.etcd")
 	})
