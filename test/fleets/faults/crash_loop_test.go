@@ -55,9 +55,9 @@ func crashLoop(w *world) error {
 }
 
 // powerFailsTwice cuts the power of a machine again soon after its return. Another node must not reboot in
-// between, not even after a restart of its agent.
+// between, not even after a restart of all agents.
 func powerFailsTwice(w *world) error {
-	ids, _ := w.followers()
+	ids, leader := w.followers()
 	sick, other := ids[0], ids[1]
 	old := get(w.bootIDs())
 	must(w.PowerOff(sick))
@@ -65,7 +65,7 @@ func powerFailsTwice(w *world) error {
 	must(w.doesNotReboot(15*time.Second, other, ""))
 	must(w.PowerOn(sick))
 	must(w.doesNotReboot(15*time.Second, other, ""))
-	must(w.KillAgent(other))
+	must(errors.Join(w.KillAgent(sick), w.KillAgent(leader), w.KillAgent(other)))
 	must(w.AwaitReason(w.ctx, other, "reboot", string(model.MemberReturned)))
 	if out := get(w.command(w.Host(other), "status")); !strings.Contains(out, "wait: "+sick+" was away without the lock") {
 		return fmt.Errorf("quorumd status does not say until when the reboot waits:\n%s", out)
