@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/backup/replay"
@@ -68,13 +70,12 @@ func chainEnd(ctx context.Context, cfg config.Config, store *backup.Store, repor
 	if _, known := h[own]; !known {
 		own = 0
 	}
-	const remedy = "take the id from 'quorumd backup list', and add --cluster ID"
 	c := h.ChooseBackup(own)
 	switch id = c.Backup.Cluster(); {
 	case !c.EndKnown():
-		return 0, 0, fmt.Errorf("the order of the clusters is unknown, because %s: %s", c.Broken, remedy)
+		return 0, 0, fmt.Errorf("the order of the clusters is unknown, because %s: take the id from 'quorumd backup list', and add --cluster ID", c.Broken)
 	case c.Several:
-		return 0, 0, errors.New("the store has several clusters: " + remedy)
+		return 0, 0, fmt.Errorf("the store has several clusters, and none has replaced the others: %s. Choose yours, and add it, for example: --cluster %s", describeEnds(h), c.First)
 	case !c.Found():
 		if dispute := store.DisputeOf(ctx, c.Last); dispute != nil {
 			return 0, 0, dispute.Err()
@@ -84,6 +85,15 @@ func chainEnd(ctx context.Context, cfg config.Config, store *backup.Store, repor
 		report(fmt.Sprintf("warning: the newest cluster %s has no usable snapshot, so the data is that of the earlier cluster %s, and lacks all later writes", c.Last, id))
 	}
 	return id, c.Last, nil
+}
+
+// describeEnds names the last cluster of each chain, the most recent one first.
+func describeEnds(h model.History) string {
+	var all []string
+	for _, id := range h.Ends() {
+		all = append(all, fmt.Sprintf("%s still ran on %s UTC", id, h[id].LastSeen().UTC().Format(time.DateTime)))
+	}
+	return strings.Join(all, ", ")
 }
 
 // Export writes the data of a moment to a new file, as an ordinary snapshot. After an error, the file does
