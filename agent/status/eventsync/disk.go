@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/host/durable"
@@ -128,10 +129,18 @@ func (k *Keeper) findRestore(serving model.ClusterID) {
 		k.Recorder.Restored(events.RestoredData{Cluster: serving, At: saved.Since, Detail: saved.Command})
 	case saved.Data != nil:
 		data := events.RestoredData{Cluster: serving, At: saved.Since, StoppedAgent: true,
-			Detail: fmt.Sprintf("the data of revision %d, from %s", saved.Data.Revision, saved.Data.Selection)}
+			Detail: describeRestored(*saved.Data)}
 		if saved.Data.Replaces != 0 { // a copy ends no outage
 			data.LastWrite = saved.Data.Until
 		}
 		k.Recorder.Restored(data)
 	}
+}
+
+func describeRestored(d record.RestoredData) string {
+	text := fmt.Sprintf("the data of revision %d, from %s", d.Revision, strings.ReplaceAll(d.Selection, "--latest=true", "--latest"))
+	if !d.Until.IsZero() {
+		text += "; it lacks any writes after " + d.Until.UTC().Format(time.RFC3339)
+	}
+	return text
 }
