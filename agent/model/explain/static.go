@@ -38,7 +38,7 @@ const (
 		"To continue without it, take it from the list, and run `quorumd remove` with its name (docs/nodes.md, Remove a machine, or replace it at another address)."
 	restoreSnapshot = "restore the cluster. If a member's data is left, that is newer than a backup. So run `quorumd restore --stop` on its node, " +
 		"and then `quorumd restore DIRECTORY --others-stopped` with its data directory (docs/runbook.md, A majority is lost on static). " +
-		"Otherwise run `quorumd restore FILE --others-stopped` with a backup. Then run `quorumd restore --join` on each other node."
+		"Otherwise run `quorumd restore --latest --others-stopped`, or name a file in place of `--latest`. Then run `quorumd restore --join` on each other node."
 	startEmpty = " If no node has data, and you need no backup, run `quorumd bootstrap --fresh --discard` instead."
 )
 

@@ -56,7 +56,7 @@ var (
 	NoClusterStarted = ClusterMissing.or("no listed node has data, and no cluster has started",
 		decide("If these machines replace a lost cluster, restore its backup instead (quorumd explain ClusterMissing). To start a new, empty cluster, run on one node", "quorumd bootstrap --fresh"))
 	NoMemberResponds = ClusterMissing.or("{this node} has no data, and no member responds[; {text}]",
-		decide("Check that the other nodes run etcd, and that {this node} reaches them. If all data is lost, restore a snapshot, with the steps in", explain+"ClusterMissing"))
+		decide("Check that the other nodes run etcd, and can be reached. If all data is lost, run 'quorumd restore --latest --others-stopped' on one node, with the steps in", explain+"ClusterMissing"))
 	FoundingBlocked = ClusterMissing.or(NoMemberResponds.Cause,
 		decide("Correct this. A new cluster needs the agents of all nodes, and no data on any. To start one, or to restore a snapshot, follow the steps in", explain+"ClusterMissing"))
 

@@ -121,6 +121,6 @@ const (
 	OwnerRefusal = "etcd.unit is none, so another program owns etcd's process and its member list; " +
 		"with kubeadm, these are the kubelet and kubeadm; to see the steps, run: " + ownersSteps
 	RestoreInstead = "on the platform static, the agents start no recovery, because nothing proves that a machine is lost. " +
-		"To continue with a snapshot, run 'quorumd restore FILE' on one node, then 'quorumd restore --join' on each other node. " +
+		"To continue with the backups, run 'quorumd restore --latest --others-stopped' on one node, then 'quorumd restore --join' on each other node. " +
 		"If all data is lost, and you do not need it, run 'quorumd bootstrap --fresh' (docs/machines.md)"
 )

@@ -54,7 +54,7 @@ func TestBackupOfAnotherNodeAdvisesRestore(t *testing.T) {
 	rulestest.ChangePeer(&v, "c", func(o *model.Peer) {
 		o.Readiness = model.Readiness{Obstacle: model.ObstacleWitness, Words: say.Detailf("{this node} knows one"), Revision: 70}
 	})
-	if s := decideEmpty(v).Summary; !strings.Contains(s.Do, "If all data is lost, restore a snapshot") {
+	if s := decideEmpty(v).Summary; !strings.Contains(s.Do, "If all data is lost, run 'quorumd restore --latest --others-stopped'") {
 		t.Errorf("got %+v, want the advice to restore", s)
 	}
 }

@@ -39,8 +39,8 @@ backup, or if it cannot read the backup store. To ignore that, add --discard. No
 
 The new cluster needs certificates, or the setting etcd.tls: off.
 
-To continue with a backup instead, run 'quorumd recover'. If you have only a snapshot file, or on
-your own machines, run 'quorumd restore FILE'.`,
+To continue with a backup instead, run 'quorumd recover', or on your own machines 'quorumd restore
+--latest'. If you have only a snapshot file, run 'quorumd restore FILE'.`,
 		Example: `  quorumd bootstrap --fresh
   quorumd bootstrap --fresh --discard --yes`,
 		Args: cobra.NoArgs,
