@@ -40,7 +40,7 @@ func EmptyEnvironment() File {
 #AWS_ACCESS_KEY_ID=
 #AWS_SECRET_ACCESS_KEY=
 #AWS_ENDPOINT_URL_S3=https://s3.example.com
-# If the server has a private CA, put its certificate into files/s3-ca.pem, and add:
+# If the server has a private CA, put its certificate into public/s3-ca.pem, and add:
 #AWS_CA_BUNDLE=/etc/quorumd/s3-ca.pem
 `)}
 }
