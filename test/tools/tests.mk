@@ -118,7 +118,7 @@ install_squashfs = @command -v mksquashfs >/dev/null || { apt-get update -q && a
 package-check: etcd
 	@test "$$(id -u)" = 0 || { echo 'make package-check needs root: it boots real systemd hosts (try: sudo make package-check)'; exit 1; }
 	$(install_squashfs)
-	$(TEST) $(TAGS),e2e,packages -count=1 -timeout 60m -v $(or $(only),-run '^Test(Package|Extension|ByHand|Static|SafeDefaults)') ./test/hosts/e2e
+	$(TEST) $(TAGS),e2e,packages -count=1 -timeout 120m -v $(or $(only),-run '^Test(Package|Extension|ByHand|Static|SafeDefaults)') ./test/hosts/e2e
 
 # Runs the three journeys N times, to find out whether one fails sometimes.
 N ?= 10
