@@ -41,7 +41,7 @@ func TestStaticMachineTroubles(t *testing.T) {
 	m.run("systemctl show --property=InvocationID " + agentUnit + " | grep " + agent)
 
 	t.Log("no inode is left")
-	m.run("mkdir /var/lib/many; cd /var/lib/many; seq $(df --output=iavail . | tail -1) | xargs touch")
+	m.run("mkdir /var/lib/many; cd /var/lib/many; seq $(($(df --output=iavail . | tail -1) + 100)) | xargs touch 2>&1 | grep -c 'No space left'")
 	c.names(other, of+" has no free inodes")
 	m.run("rm -r /var/lib/many")
 
