@@ -75,7 +75,8 @@ func chainEnd(ctx context.Context, cfg config.Config, store *backup.Store, repor
 	case !c.EndKnown():
 		return 0, 0, fmt.Errorf("the order of the clusters is unknown, because %s: take the id from 'quorumd backup list', and add --cluster ID", c.Broken)
 	case c.Several:
-		return 0, 0, fmt.Errorf("the store has several clusters, and none has replaced the others: %s. Choose yours, and add it, for example: --cluster %s", describeEnds(h), c.First)
+		return 0, 0, fmt.Errorf("the store has several clusters, and does not show that one has replaced the others. "+
+			"Their last snapshot or start: %s. Choose yours, and add it, for example: --cluster %s", describeEnds(h), c.First)
 	case !c.Found():
 		if dispute := store.DisputeOf(ctx, c.Last); dispute != nil {
 			return 0, 0, dispute.Err()
@@ -91,7 +92,7 @@ func chainEnd(ctx context.Context, cfg config.Config, store *backup.Store, repor
 func describeEnds(h model.History) string {
 	var all []string
 	for _, id := range h.Ends() {
-		all = append(all, fmt.Sprintf("%s still ran on %s UTC", id, h[id].LastSeen().UTC().Format(time.DateTime)))
+		all = append(all, fmt.Sprintf("%s on %s UTC", id, h[id].LastSeen().UTC().Format(time.DateTime)))
 	}
 	return strings.Join(all, ", ")
 }

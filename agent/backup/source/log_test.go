@@ -19,7 +19,7 @@ func TestSeveralChains(t *testing.T) {
 		must(t, store.Record(t.Context(), model.Successor{Cluster: id}, "etcd", time.Date(2020, 1, day, 0, 0, 0, 0, time.UTC)))
 	}
 	_, err = ClusterOfLog(t.Context(), config.Config{StateDir: t.TempDir()}, store, 0, func(string) {})
-	want := "b still ran on 2020-01-02 00:00:00 UTC, a still ran on 2020-01-01 00:00:00 UTC. Choose yours, and add it, for example: --cluster b"
+	want := "snapshot or start: b on 2020-01-02 00:00:00 UTC, a on 2020-01-01 00:00:00 UTC. Choose yours, and add it, for example: --cluster b"
 	if !strings.HasSuffix(fmt.Sprint(err), want) {
 		t.Errorf("got the error %v, want one that ends with %q", err, want)
 	}
