@@ -45,6 +45,7 @@ func TestSystemsMachines(t *testing.T) {
 		o.refuseWrongList(o.all[1])
 		o.refuseOtherCA(o.all[2])
 		o.start()
+		o.all[2].run("grep AGE-SECRET-KEY /etc/quorumd/backup.key.old-*") // that of the second directory
 		writer := o.startWriter("changes/")
 		o.usePrivateS3()
 		writer.Stop() // it reads the list of machines
@@ -89,7 +90,9 @@ func (o *ownMachines) start() {
 func (o *ownMachines) useCluster() {
 	writer := o.startWriter("before/")
 	o.checkSettings()
-	o.computer.refuses(o.typed(machinesPage, startFresh), "a member of cluster")
+	if out := o.types(startFresh); !strings.Contains(out, "Nothing was changed") {
+		o.t.Errorf("a second bootstrap does not say that it has changed nothing:\n%s", out)
+	}
 
 	o.t.Log("the script runs again, and then with a changed setting")
 	before := o.etcdRuns()
