@@ -163,7 +163,7 @@ func (f *Fleet) changeSetting(ctx context.Context) {
 	f.exec(ctx, h, "sed", "-i", `s/^etcd:$/&\n  quota: 4GiB/`, "/etc/quorumd/quorumd.yaml")
 	f.exec(ctx, h, "systemctl", "restart", agentUnit)
 	f.awaitQuorumd(ctx, h, "warn  "+doctor.WarnEtcdSettings, "doctor")
-	f.exec(ctx, h, "systemctl", "restart", etcdUnit)
+	f.exec(ctx, h, f.cfg.System.Quorumd, "restart") // after a restart without the lock, the next reboot would wait
 	f.awaitLog(ctx, h, etcdUnit, `"quota-backend-bytes":4294967296`)
 	f.Settle(ctx)
 	f.awaitReason(ctx, id, model.ConcernJoin, model.Healthy)
