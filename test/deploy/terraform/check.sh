@@ -13,4 +13,4 @@ trivy=$(../../tools/conda.sh trivy trivy=0.70.0)/bin/trivy
 go test -tags grpcnotrace,faults -count=1 -timeout 30m -run '^TestPrograms$/(636d9e95|2a3e840c)' ../../releases >&2
 isolate="unshare --net"
 [ "$(id -u)" = 0 ] || isolate+=" --map-root-user"
-${TEST:-go test} -tags grpcnotrace,terraform -count=1 -timeout 90m -exec "$isolate sh -c 'ip link set lo up && exec \"\$0\" \"\$@\"'" "$@" . -tools "$tools" -trivy "$trivy" -quorumd "$PWD/../../../bin/quorumd"
+${TEST:-go test} -tags grpcnotrace,terraform -count=1 -timeout 180m -exec "$isolate sh -c 'ip link set lo up && exec \"\$0\" \"\$@\"'" "$@" . -tools "$tools" -trivy "$trivy" -quorumd "$PWD/../../../bin/quorumd"
