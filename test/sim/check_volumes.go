@@ -105,8 +105,10 @@ func (c *cluster) checkFirstStart() {
 	c.hasStarted = true
 	agreed := w.ebs.agreements > 0
 	w.ebs.agreements = 0
+	hasUnknown := slices.ContainsFunc(w.existingVolumes(), func(v *volume) bool { return v.tag.Cluster != 0 && w.cluster(v.tag.Cluster) == nil })
 	for _, v := range w.existingVolumes() {
 		isLost := v.owner == nil || v.owner.state != model.InstanceRunning || v.owner.writtenOff
+		v.inDoubt = v.inDoubt || hasUnknown && isLost && len(v.readAt) == 0
 		v.givenUp = v.givenUp || agreed && isLost && !v.wasRead()
 	}
 	for _, s := range w.allData() {
@@ -157,7 +159,7 @@ func (w *world) noteAgreement(r model.Request) (undo func()) {
 
 // mustStay reports whether no agent can know that the cluster has all writes of a volume.
 func (v *volume) mustStay() bool {
-	if v.owner == nil || v.givenUp {
+	if v.owner == nil || v.givenUp || v.inDoubt {
 		return true
 	}
 	c, index := v.w.ownWrites(v.disk.data)

@@ -48,6 +48,9 @@ type volume struct {
 	stuckUntil, unreadableUntil time.Duration
 	// givenUp reports whether an operator has let a cluster start although no node that still ran had read this volume.
 	givenUp bool
+	// inDoubt reports whether a cluster has started before any node had read this volume, while another volume named an
+	// unknown cluster. That one can have come later, so a quorum of the disks proves nothing. It excuses no lost write.
+	inDoubt bool
 	readAt  map[*machine]time.Duration // when each machine first got its log
 	// shown is what EC2 shows, which lags behind. Its ID is empty while the volume is not listed.
 	shown                 model.DataVolume
