@@ -47,7 +47,7 @@ func TestSystemsOwnPart(t *testing.T) {
 			}
 			t.Run("role", func(t *testing.T) {
 				d.System = cloudconfig.SystemFlatcar // both have the same role, but fcos would need a key pair
-				if found := iam.OfStacks(t, d).Mistakes(t, f.Internet.Recorder.Requests(), nil); found != nil {
+				if found := iam.OfStacksWith(t, d, d.Config()).Mistakes(t, f.Internet.Recorder.Requests(), nil); found != nil {
 					t.Errorf("the role denies requests of the nodes:\n%s", strings.Join(found, "\n"))
 				}
 			})

@@ -14,8 +14,14 @@ import (
 // parameters and a data volume. d.Zone must be set.
 func OfStacks(t *testing.T, d cloudconfig.Deployment) Policies {
 	t.Helper()
+	return OfStacksWith(t, d, cloudconfig.WithVolume(d.Config()))
+}
+
+// OfStacksWith is like [OfStacks], for another quorumd.yaml.
+func OfStacksWith(t *testing.T, d cloudconfig.Deployment, configuration []byte) Policies {
+	t.Helper()
 	d.Format, d.Module = cloudconfig.CloudFormation, false
-	files, err := d.Files(cloudconfig.WithVolume(d.Config()), cloudconfig.ConfigFile)
+	files, err := d.Files(configuration, cloudconfig.ConfigFile)
 	must(t, err)
 	var templates [][]byte
 	for _, f := range files {
