@@ -63,8 +63,10 @@ func TestScriptLosesNoBackupKey(t *testing.T) {
 	functions := regexp.MustCompile(`(?s)# keys_in .*# check_agent`).FindString(machineFilesWith(t, a)[cloudconfig.ScriptFile])
 	for name, c := range map[string]struct {
 		machine, script string
-		refuses         bool
-		archives        int
+		// before runs on the machine, which has a CA and data.
+		before   string
+		refuses  bool
+		archives int
 	}{
 		"a new machine":         {script: a},
 		"a new key":             {machine: a, script: b + a},
@@ -72,8 +74,12 @@ func TestScriptLosesNoBackupKey(t *testing.T) {
 		"a replaced key on top": {machine: b + a, script: a + b, refuses: true},
 		"a removed key":         {machine: b + a, script: b, archives: 1},
 		"no encryption":         {machine: a},
+		"another directory":     {machine: a, script: b, before: "rm ca data", archives: 1},
+		"that with its CA":      {machine: a, script: b, before: "rm data", refuses: true},
+		"that with its data":    {machine: a, script: b, before: "rm ca", refuses: true},
 	} {
-		cmd := exec.Command("sh", "-euc", "work=. backup_key=key cluster=etcd; refuse() { exit 1; }; sync() { :; }\n"+functions+"\ncheck_backup_key; archive_backup_key")
+		cmd := exec.Command("sh", "-euc", "work=. backup_key=key ca=ca cluster=etcd; refuse() { exit 1; }; sync() { :; }; has_data() { [ -e data ]; }; touch ca data\n"+
+			c.before+"\n"+functions+"\ncheck_backup_key; archive_backup_key")
 		cmd.Dir = t.TempDir()
 		for file, text := range map[string]string{"key": c.machine, "rootkey": c.script} {
 			if text != "" && os.WriteFile(filepath.Join(cmd.Dir, file), []byte(text), 0o600) != nil {
