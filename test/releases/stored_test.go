@@ -163,6 +163,10 @@ func opensKeys(t *testing.T, file string) {
 	for _, k := range keys {
 		if id, isEvent := strings.CutPrefix(k.Key, "events/"); isEvent {
 			keepsEvents(t, []byte(k.Value), events.List{must(events.Decode(stored.Values[id]))(t)})
+		} else if k.Key == "defaults" {
+			if _, has, err := client.HasDefaults(ctx); err != nil || !has {
+				t.Errorf("the key defaults is not understood: found %t, error %v", has, err)
+			}
 		} else if !shows(t, k, locks, members) {
 			t.Errorf("the key %s with the value %s is missing from the locks %+v and the members %+v", k.Key, k.Value, locks, members)
 		}
