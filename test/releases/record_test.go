@@ -63,6 +63,10 @@ var packageTests = []struct{ name, pkg, source string }{
 	{"starts", "agent/host/record", saveStarts},
 	{"notes", "agent/host/record", saveNotes},
 	{"returns", "agent/host/record", saveReturns},
+	{"safeguards", "agent/host/record", saveSafeguards},
+	{"pulse", "agent/status/eventsync", savePulse},
+	{"restore-test", "agent/backup", saveRestoreTest},
+	{"", "lifecycle", saveCAState},
 	{"static", "agent/host/static", saveStatic},
 	{"srv", "agent/host/static", saveSRV},
 	{"breaks", "agent/backup/breakwatch", saveBreaks},
@@ -83,12 +87,14 @@ func recordBuild(t *testing.T, b build) recording {
 	r.addMachines(t, b)
 	r.addOwnPart(t, b)
 	r["stored/tag-new"] = []byte(b.runProgram(t, permitProgram))
+	r["stored/tag-volume"] = []byte(b.runProgram(t, volumeTagProgram))
 	var keys []storedKey
 	t.Run("log", func(t *testing.T) { r.addLog(t, b) })
 	t.Run("late log", func(t *testing.T) { r.addLateLog(t, b) })
 	t.Run("encrypted", func(t *testing.T) { r.addEncrypted(t, b, "encrypted", false) })
 	t.Run("encrypted and compressed", func(t *testing.T) { r.addEncrypted(t, b, "encrypted-zstd", true) })
 	t.Run("leaving", func(t *testing.T) { r.addLeaving(t, b) })
+	t.Run("safeguards", func(t *testing.T) { r.addSafeguardKeys(t, b) })
 	t.Run("changes", func(t *testing.T) { keys = changeKeys(t, b) })
 	t.Run("certificates", func(t *testing.T) { keys = append(keys, r.addCertificates(t, b)...) })
 	if t.Failed() {

@@ -18,16 +18,18 @@ import (
 
 // This file records what a release stores about crashes, repairs, restarts, outages and a new CA.
 
-// saveRecords writes a record with the files next to it, in a state_dir that is named after the record's version. The
-// function withHistory belongs to the release's own tests.
+// saveRecords writes records with the files next to them, each in a state_dir that is named after its version. The
+// functions withHistory and withDisks belong to the release's own tests.
 const saveRecords = `package record
 
-import ("errors"; "os"; "path/filepath"; "testing")
+import ("errors"; "os"; "path/filepath"; "testing"; "github.com/quorumd/quorumd/agent/model")
 
 func TestSaveForLaterReleases(t *testing.T) {
-	s := Store{Dir: filepath.Join(os.Getenv("SAMPLE_DIR"), "15")}
-	if err := errors.Join(os.Mkdir(s.Dir, 0o700), s.Save(withHistory()), s.SaveCrashes(Crashes{Count: 3, Run: "5f3a", Restarts: 4, Ready: true, Failed: true})); err != nil {
-		t.Fatal(err)
+	for version, r := range map[string]model.Record{"15": withHistory(), "16": withDisks()} {
+		s := Store{Dir: filepath.Join(os.Getenv("SAMPLE_DIR"), version)}
+		if err := errors.Join(os.Mkdir(s.Dir, 0o700), s.Save(r), s.SaveCrashes(Crashes{Count: 3, Run: "5f3a", Restarts: 4, Ready: true, Failed: true, LastActive: 7, Boot: "boot"})); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 `

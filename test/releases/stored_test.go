@@ -75,6 +75,14 @@ var readers = map[string]func(t *testing.T, path string){
 	"init-cloudformation": opensDeployment,
 	"init-own-part":       opensDeployment,
 	"restore-drop-leases": func(t *testing.T, dir string) { opensPlan(t, dir, true) },
+
+	"safeguards":        opensSafeguards,
+	"pulse":             opensPulse,
+	"restore-test":      opensRestoreTest,
+	"tag-volume":        opensVolumeTag,
+	"ca-state":          opensCAState,
+	"etcd-revoked.json": opensKeys,
+	"etcd-trial.json":   opensKeys,
 }
 
 // TestStored checks that this checkout opens everything that a release has stored, and loses nothing.
@@ -163,6 +171,8 @@ func opensKeys(t *testing.T, file string) {
 	for _, k := range keys {
 		if id, isEvent := strings.CutPrefix(k.Key, "events/"); isEvent {
 			keepsEvents(t, []byte(k.Value), events.List{must(events.Decode(stored.Values[id]))(t)})
+		} else if name, isRevoked := strings.CutPrefix(k.Key, "revoked/"); isRevoked {
+			keepsAll(t, []byte(k.Value), must(json.Marshal(must(client.Revocations(ctx))(t)[name]))(t))
 		} else if k.Key == "defaults" {
 			if _, has, err := client.HasDefaults(ctx); err != nil || !has {
 				t.Errorf("the key defaults is not understood: found %t, error %v", has, err)
@@ -209,6 +219,9 @@ func lockShows(t *testing.T, l model.Lock, name []string, k storedKey) bool {
 	}
 	if name[0] == "restart" {
 		return showsRestart(t, l, name[1], k.Value)
+	}
+	if name[0] == "trial" {
+		return l.Trial.Instance == model.InstanceID(k.Value)
 	}
 	if name[0] == "leader-moves" {
 		var want model.LeaderMoves

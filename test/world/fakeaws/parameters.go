@@ -23,8 +23,8 @@ func (c *Cloud) Parameter(name string) string {
 	return c.parameters[name].Value
 }
 
-// SetParameter creates or overwrites an SSM parameter, as an operator does. An empty value deletes
-// the parameter.
+// SetParameter creates or overwrites an SSM parameter, as an operator does. An existing one keeps
+// its type. An empty value deletes the parameter.
 func (c *Cloud) SetParameter(name, value string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -32,7 +32,7 @@ func (c *Cloud) SetParameter(name, value string) {
 		delete(c.parameters, name)
 		return
 	}
-	kind := "SecureString"
+	kind := cmp.Or(c.parameters[name].Type, "SecureString")
 	if strings.HasPrefix(value, "ami-") {
 		kind = "String"
 	}
