@@ -100,3 +100,20 @@ func TestKeptCopyStartsDespiteSlot(t *testing.T) {
 		t.Errorf("after a refused release, got %+v, want the start of etcd", s.Decision.Verdicts[model.ConcernLeave])
 	}
 }
+
+// TestKeptCopyKeepsSlotWhileDown checks a terminating node with a disputed copy, whose member has not returned from a
+// disruption. As on any other node, the slot stays until the member serves.
+func TestKeptCopyKeepsSlotWhileDown(t *testing.T) {
+	for _, reason := range []model.LockReason{model.LockForReboot, model.LockForDefrag, model.LockForLeave} {
+		s := rulestest.NewScene(rulestest.TerminatingNode())
+		s.Confirm("abc")
+		holders := rulestest.LeaveSlot(model.InProgress)
+		holders[0].Reason, holders[0].Boot = reason, "an earlier boot"
+		s.View.Lock.Value.Holders = holders
+		rulestest.StopEtcdHere(&s.View)
+		s.Lasts(time.Minute)
+		if _, starts := s.Decide().Action.(model.StartEtcd); !starts {
+			t.Errorf("%s: got %+v, want the start of etcd, and no release", reason, s.Decision.Verdicts[model.ConcernLeave])
+		}
+	}
+}

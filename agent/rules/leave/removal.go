@@ -56,11 +56,11 @@ func (l *leaver) awaitComparison() (model.Verdict, bool) {
 }
 
 // stayWithoutLock returns the verdict why, after the node has released its slot of the lock. The
-// member whose data differs needs the lock for its repair.
+// member whose data differs needs the lock for its repair. A slot in progress stays while this node's member is down.
 func (l *leaver) stayWithoutLock(why model.Verdict) model.Verdict {
 	l.State.QueuedSince = time.Time{}
 	h, held := l.OwnLock()
-	if !held {
+	if !held || h.Phase == model.InProgress && !l.IsHealthy(l.member, l.Config.StaleAfter) {
 		return why
 	}
 	if ver, keeps := mayReboot(l.Pass, h); keeps {
