@@ -43,8 +43,9 @@ type call struct {
 	removalRequested bool
 	// drained reports whether the machine was drained when the call began.
 	drained        bool
-	refusedClients bool // see Applied.RefusedClients
-	onTrial        bool // see Applied.OnTrial
+	refusedClients bool  // see Applied.RefusedClients
+	onTrial        bool  // see Applied.OnTrial
+	inUse          int64 // the bytes of the database that were in use when the agent decided
 }
 
 // begin starts the action of a decision. The action's effect on the world and its result for the

@@ -32,6 +32,7 @@ func (a *agent) newCall(act model.Action) *call {
 	c.refusedClients, c.onTrial = a.m.runsWith(refusesClients), a.m.isOnTrial()
 	c.known, c.uncompared = a.knownFor(act), a.informed.comparedAt < a.m.terminatingSince && !c.refusedClients
 	c.undecided = a.w.isDisputed(a.m.disk.data.member)
+	_, c.inUse = a.m.disk.data.dbSize()
 	h := &a.m.hashes
 	if lock, acquires := act.(model.AcquireLock); acquires && (lock.Claim.Phase == model.Reserved || !a.m.holdsLock()) {
 		h.reservedAt = a.w.now
@@ -85,8 +86,8 @@ func (a *agent) applied(c *call) Applied {
 			e.Discarded = o.discarded(c.began)
 		}
 	case model.Defragment:
-		_, inUse := d.dbSize()
-		e.NoRoom = m.freeSpace() < inUse
+		// In this world, a defragmented database is at once full of data again. A late call must not pay for that.
+		e.NoRoom = m.freeSpace() < c.inUse
 	case model.StopEtcd:
 		e.GivesUp = !act.Pause && m.disk.record.Recovery.Open()
 	}
