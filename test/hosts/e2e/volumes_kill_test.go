@@ -27,7 +27,9 @@ while read -r line <&3; do
 		case $line in *"\"$key\":\""*) value=${line#*\"$key\":\"}; step="$step ${value%%\"*}" ;; esac
 	done
 	case $seen in *"|$step|"*) continue ;; esac
-	read -r pid </run/agent-pid && kill -9 $pid 2>/dev/null || continue
+	# The first agent mounts the volume before it is ready, so its id is not in the file yet.
+	if [ -s /run/agent-pid ]; then read -r pid </run/agent-pid; else pid=$(systemctl show --value -p MainPID quorumd); fi
+	[ "$pid" != 0 ] && kill -9 $pid 2>/dev/null || continue
 	seen="$seen|$step|"
 	echo "$step" >>/srv/killed
 done
