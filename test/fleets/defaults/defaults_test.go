@@ -37,11 +37,10 @@ func (g *group) must(err error) {
 }
 
 func (g *group) provision(h *processhosts.Host, _ string) error {
-	text, err := os.ReadFile(h.ConfigFile())
-	if err != nil || g.plain.Load() {
-		return err
+	if g.plain.Load() {
+		return nil
 	}
-	return os.WriteFile(h.ConfigFile(), []byte(strings.Replace(string(text), processhosts.PlainKey, "", 1)), 0o600)
+	return h.RemovePlainKey()
 }
 
 // await repeats a command on the oldest host until it prints a text.

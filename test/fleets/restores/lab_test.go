@@ -88,6 +88,8 @@ func openLab(t *testing.T, binary string, cfg processhosts.Config) *lab {
 	l.must(err)
 	if binary != "" {
 		bin.Quorumd = binary
+		// An earlier release refuses this key.
+		cfg.Provision = func(h *processhosts.Host, _ string) error { return h.RemovePlainKey() }
 	}
 	done, err := freecpu.Await(t.Context())
 	l.must(err)

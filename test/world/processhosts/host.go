@@ -155,6 +155,15 @@ func (h *Host) provision() error {
 // PlainKey is the line of a host's configuration that allows a new cluster without TLS.
 const PlainKey = "  tls: off\n"
 
+// RemovePlainKey removes PlainKey from the host's configuration.
+func (h *Host) RemovePlainKey() error {
+	text, err := os.ReadFile(h.ConfigFile())
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(h.ConfigFile(), bytes.Replace(text, []byte(PlainKey), nil, 1), 0o600)
+}
+
 // UsersKey returns the line that lets a test use FleetLock if it does not run as root.
 func UsersKey() string { return fmt.Sprintf("  fleetlock_users: [%d]\n", os.Getuid()) }
 
