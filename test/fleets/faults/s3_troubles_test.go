@@ -87,7 +87,10 @@ func (s troubledS3) doctorNamesWrite(w *world) error {
 	server.Fail(s3proc.RefuseConditions)
 	defer server.Heal()
 	found := get(w.doctor(h))
-	if !slices.ContainsFunc(found, func(f doctor.Finding) bool { return strings.Contains(f.Detail, "conditional write") }) {
+	namesWrite := func(f doctor.Finding) bool {
+		return f.Failed && strings.Contains(f.Detail, "does not support If-None-Match")
+	}
+	if !slices.ContainsFunc(found, namesWrite) {
 		return fmt.Errorf("quorumd doctor does not name the conditional write, but reports %+v", found)
 	}
 	return nil
