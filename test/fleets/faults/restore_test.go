@@ -43,6 +43,10 @@ func restoreSnapshot(w *world) error {
 		must(os.RemoveAll(h.DataDir()))
 		must(w.PowerOn(h.ID))
 	}
+	// A restore ends if an agent of the old cluster appears during its checks.
+	for _, h := range nodes {
+		must(w.await("the agent to respond", func() error { _, err := h.Get(w.ctx, h.StatusURL()); return err }))
+	}
 	old := w.clusterID()
 	_, err := w.restore(nodes[0], file)
 	must(err)
