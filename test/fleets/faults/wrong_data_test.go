@@ -451,7 +451,8 @@ func wrongBackup(w *world) error {
 	w.writer.Stop()
 	nodes := w.loseAll()
 	w.AllowNewCluster()
-	if out := get(w.runRecover(nodes[0])); !strings.Contains(out, "The backup is ") || strings.Contains(out, name+"\n") {
+	unmarked := regexp.MustCompile(`The backup is confirmed|No fault is known in the backup`)
+	if out := get(w.runRecover(nodes[0])); !unmarked.MatchString(out) || strings.Contains(out, "restores "+name) {
 		return fmt.Errorf("want another backup than %s, and what is known about it:\n%s", name, out)
 	}
 	w.startWriter()
