@@ -12,13 +12,14 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model/shell"
+	"github.com/quorumd/quorumd/test/kit/checkout"
 	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 var qemu = flag.String("qemu", "", "path of qemu-aarch64-static, with which TestArm64 runs the agent of -quorumd")
 
-// TestArm64 runs all agents, guards and commands of a fleet in an emulator that accepts only programs for arm64.
+// TestArm64 runs all agents and guards of a fleet in an emulator that accepts only programs for arm64.
 func TestArm64(t *testing.T) {
 	if *qemu == "" || *quorumd == "" {
 		t.Fatal("-qemu or -quorumd is missing: run make arm64-check")
@@ -55,6 +56,8 @@ func TestArm64(t *testing.T) {
 	}
 }
 
+// verifiedBackup lets this machine's build restore a backup of the emulated agent. The restore needs a child
+// process, which the kernel cannot start from a program for arm64.
 func verifiedBackup(w *world) error {
 	h := w.Hosts()[0]
 	out := get(w.command(h, "backup", "now"))
@@ -62,6 +65,6 @@ func verifiedBackup(w *world) error {
 	if name == "" {
 		return fmt.Errorf("quorumd backup now names no snapshot: %s", out)
 	}
-	_, err := w.command(h, "backup", "verify", name)
+	_, err := w.commandOf(get(checkout.Build(w.ctx, "./cmd/quorumd", os.Stderr)), h, "backup", "verify", name)
 	return err
 }

@@ -21,7 +21,12 @@ import (
 // command runs a quorumd command on a host, with the host's configuration and its emulated AWS. It
 // returns the standard output, followed by the standard error.
 func (w *world) command(h *processhosts.Host, args ...string) (string, error) {
-	cmd := exec.CommandContext(w.ctx, w.Binaries().Quorumd, args...)
+	return w.commandOf(w.Binaries().Quorumd, h, args...)
+}
+
+// commandOf is like command, but runs another build.
+func (w *world) commandOf(binary string, h *processhosts.Host, args ...string) (string, error) {
+	cmd := exec.CommandContext(w.ctx, binary, args...)
 	cmd.Env = append(os.Environ(), h.AgentEnv()...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
