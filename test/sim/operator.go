@@ -111,6 +111,9 @@ func (a *agent) reportFreshStart() {
 // agents must not act, and must report why they wait.
 func (w *world) actsAfterLoss() []string {
 	var out []string
+	asksForRestore := func(m *machine) bool {
+		return m.agent != nil && m.agent.Reason(model.ConcernElection) == model.DataLost
+	}
 	for _, m := range w.notTerminated() {
 		a := m.agent
 		if a == nil {
@@ -121,7 +124,8 @@ func (w *world) actsAfterLoss() []string {
 				out = append(out, fmt.Sprintf("%s repeated the action %s %d times", m.id, key, n))
 			}
 		}
-		if a.Reason(model.ConcernElection) == model.DataLost {
+		// Of several disputed copies, only the node with the newest one asks.
+		if asksForRestore(m) || w.isDisputed(m.disk.data.member) && slices.ContainsFunc(w.notTerminated(), asksForRestore) {
 			continue // the agent waits for an operator to restore a snapshot, and blocks everything else
 		}
 		// A node is allowed to wait while the group has too many or too few instances. Surplus
