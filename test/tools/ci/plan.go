@@ -100,9 +100,10 @@ func checkPlan() plan {
 			// Linux shares the processors among sessions. All fleets of faults are one session, but each
 			// service on a host of e2e has its own. So busy hosts would starve these fleets.
 			{{name: "faults"}, {name: "upgrade"}, {name: "restores"}, {name: "tls-rounds"}},
-			{{name: "histories"}},   // two of its clusters count as one fleet
+			// Two clusters of histories count as one fleet.
+			{{name: "histories"}, {name: "demo"}, {name: "try-check"}},
 			{{name: "arm64-check"}}, // emulated agents need several times the processor time
-			{{name: "e2e", vars: []string{frugalHosts}}, {name: "demo"}, {name: "try-check"}, {name: "emulator-check"}},
+			{{name: "e2e", vars: []string{frugalHosts}}, {name: "emulator-check"}},
 			{{name: "race"}, {name: "etcd-versions"}, {name: "damaged-stores"}, histories,
 				{name: "test", target: "test-all", vars: []string{"PACKAGES=./agent/config ./agent/api", "RUN=^Test($(UNRACED))$$"}}},
 		},
