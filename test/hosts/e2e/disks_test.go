@@ -45,7 +45,7 @@ func smallDisk(dir string) string {
 // fillDisk returns a shell command that fills the file system at dir. To free the space, remove the
 // file "fill" in dir.
 func fillDisk(dir string) string {
-	return "dd if=/dev/zero of=" + dir + "/fill bs=4k 2>/dev/null || true; test -s " + dir + "/fill"
+	return "dd if=/dev/zero of=" + dir + "/fill bs=4k 2>&1 | grep 'No space left'"
 }
 
 // breakDisk breaks a disk of a host that has just booted.
