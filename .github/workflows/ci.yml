@@ -26,7 +26,7 @@ jobs:
     # The gate needs root and the packages of Debian 12. In a container, the cache is also saved and
     # restored as root, which the file system of the test hosts needs.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       # The tests create namespaces, cgroups and mounts. --init collects the processes that they orphan.
       options: --privileged --init
       volumes:
@@ -42,6 +42,9 @@ jobs:
           persist-credentials: false
       - name: Let root use the checkout
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v6 # for the evaluator of IAM policies
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -68,6 +71,6 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           # govulncheck also judges the standard library, so use the newest patch, as a release does.
-          go-version: '1.26'
+          go-version: '1.27'
           check-latest: true
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -tags grpcnotrace ./cmd/quorumd

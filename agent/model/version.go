@@ -54,7 +54,7 @@ func (v Version) SameLine(o Version) bool { return v.Major == o.Major && v.Minor
 // parameter cluster is etcd's cluster version, which is the lowest minor version of the members.
 // The version v must have that minor version or the next one.
 //
-// These rules were tested with 3.5.35, 3.6.16 and 3.7.3. An older etcd refuses to start
+// These rules were tested with 3.5.35, 3.6.16 and 3.7.5. An older etcd refuses to start
 // ("incompatible with current running cluster") before it writes anything. An etcd that is two
 // minor versions ahead starts, appears in the member list, and panics when it applies old log
 // entries ("cannot parse invalid wire-format data"). etcd itself does not prevent that, so quorumd

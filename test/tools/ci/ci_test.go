@@ -22,7 +22,7 @@ func project(t *testing.T) {
 	long.Test(t) // it compiles a program
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{
-		"go.mod": "module example\n\ngo 1.26\n",
+		"go.mod": "module example\n\ngo 1.27\n",
 		"Makefile": `
 tests: example.test
 	@go tool test2json -p example ./example.test -test.v=test2json $(if $(RUN),-test.run "$$RUN")

@@ -1,6 +1,6 @@
 module github.com/quorumd/quorumd/test/world/s3server
 
-go 1.26.0
+go 1.27.0
 
 require github.com/rclone/gofakes3 v0.0.12
 
