@@ -157,8 +157,8 @@ const maxHook = 48 * time.Hour
 func sections(fs []field) map[string]bool {
 	s := map[string]bool{}
 	for _, f := range fs {
-		if i := strings.LastIndexByte(f.key, '.'); i > 0 {
-			s[f.key[:i]] = true
+		if section, _, found := strings.CutLast(f.key, "."); found {
+			s[section] = true
 		}
 	}
 	return s

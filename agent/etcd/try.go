@@ -126,8 +126,8 @@ func shortText(err error) string {
 	if !errors.As(err, &st) || st.GRPCStatus().Code() != codes.Unavailable {
 		return text
 	}
-	if i := strings.LastIndex(text, "connect: "); i >= 0 {
-		return strings.Trim(text[i+len("connect: "):], `"`)
+	if _, cause, found := strings.CutLast(text, "connect: "); found {
+		return strings.Trim(cause, `"`)
 	}
 	return text
 }

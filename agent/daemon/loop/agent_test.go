@@ -525,8 +525,7 @@ func TestPollNow(t *testing.T) {
 		time.Sleep(500 * time.Millisecond)
 		called := time.Now()
 		o.pollNow() // the first poll is still running
-		time.Sleep(5 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(5 * time.Second)
 		if len(began) != 2 || began[1].Before(called) {
 			t.Errorf("polls began at %v, want two polls, the second one after the call of pollNow at %v", began, called)
 		}

@@ -83,8 +83,8 @@ func NotResolved(err error) error {
 	if dns := (*net.DNSError)(nil); errors.As(err, &dns) {
 		why = dns.Err
 	}
-	if i := strings.LastIndex(why, "->"); i >= 0 {
-		why = "DNS server " + why[i+len("->"):]
+	if _, server, found := strings.CutLast(why, "->"); found {
+		why = "DNS server " + server
 	}
 	return fmt.Errorf("does not resolve (%s)", why)
 }

@@ -399,8 +399,7 @@ func TestProblem(t *testing.T) {
 		go func() { done <- n.issuer.Run(ctx) }()
 		expect := func(after time.Duration, want string) {
 			t.Helper()
-			time.Sleep(after)
-			synctest.Wait()
+			synctest.Sleep(after)
 			if got := n.issuer.Problem(); got != want {
 				t.Errorf("Problem returned %q, want %q", got, want)
 			}

@@ -130,8 +130,7 @@ func startGroup(t *testing.T, size int) *group {
 }
 
 func (g *group) wait(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 func (g *group) wantCallsPerMinute(want int64) {

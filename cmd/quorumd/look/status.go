@@ -236,8 +236,8 @@ func shortError(err error) string {
 		return "timed out"
 	}
 	msg := err.Error()
-	if i := strings.LastIndex(msg, ": "); i >= 0 && errors.Is(err, peer.ErrUnreachable) {
-		return msg[i+2:]
+	if _, cause, found := strings.CutLast(msg, ": "); found && errors.Is(err, peer.ErrUnreachable) {
+		return cause
 	}
 	return msg
 }
