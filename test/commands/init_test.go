@@ -25,6 +25,13 @@ func mainAsSelf() {
 // writeProgram is the scripts' command "program FILE KIND". The file has the headers of quorumd, but no code.
 func writeProgram(ts *testscript.TestScript, _ bool, args []string) {
 	head := elf.Header64{Type: uint16(elf.ET_EXEC), Machine: uint16(elf.EM_X86_64), Version: 1, Phoff: 64, Phentsize: 56, Phnum: 2}
+	const (
+		names      = "\x00.go.buildinfo\x00"
+		sectionsAt = 64 + 2*56
+		namesAt    = sectionsAt + 3*64
+		dataAt     = namesAt + uint64(len(names))
+	)
+	head.Shoff, head.Shentsize, head.Shnum, head.Shstrndx = sectionsAt, 64, 3, 1
 	copy(head.Ident[:], elf.ELFMAG+"\x02\x01\x01")
 	data := make([]byte, 4096)
 	var loader elf.Prog64
@@ -44,7 +51,7 @@ func writeProgram(ts *testscript.TestScript, _ bool, args []string) {
 		system = "freebsd"
 	case "dynamic": // the third argument names the loader
 		loaderName = args[2] + "\x00"
-		loader = elf.Prog64{Type: uint32(elf.PT_INTERP), Off: 64 + 2*56 + uint64(len(data)), Filesz: uint64(len(loaderName))}
+		loader = elf.Prog64{Type: uint32(elf.PT_INTERP), Off: dataAt + uint64(len(data)), Filesz: uint64(len(loaderName))}
 	case "truncated":
 		missing = 1
 	case "demo":
@@ -60,7 +67,11 @@ func writeProgram(ts *testscript.TestScript, _ bool, args []string) {
 	headers, err := binary.Append(nil, binary.LittleEndian, struct {
 		Head         elf.Header64
 		Data, Loader elf.Prog64
-	}{head, elf.Prog64{Type: uint32(elf.PT_LOAD), Flags: uint32(elf.PF_W), Off: 64 + 2*56, Vaddr: 4096, Filesz: size, Memsz: size}, loader})
+		Sections     [3]elf.Section64
+	}{head, elf.Prog64{Type: uint32(elf.PT_LOAD), Flags: uint32(elf.PF_W), Off: dataAt, Vaddr: 4096, Filesz: size, Memsz: size}, loader, [3]elf.Section64{
+		1: {Type: uint32(elf.SHT_STRTAB), Off: namesAt, Size: uint64(len(names))},
+		2: {Type: uint32(elf.SHT_PROGBITS), Name: 1, Addr: 4096, Off: dataAt, Size: size},
+	}})
 	ts.Check(err)
-	ts.Check(os.WriteFile(ts.MkAbs(args[0]), slices.Concat(headers, data[:len(data)-missing], []byte(loaderName)), 0o755))
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), slices.Concat(headers, []byte(names), data[:len(data)-missing], []byte(loaderName)), 0o755))
 }
