@@ -221,23 +221,21 @@ func run(ctx context.Context, o options, out, progress io.Writer) error {
 		return errors.Join(ctx.Err(), err)
 	}
 	b := &bench{options: o, bin: bin, progress: progress}
+	// A run takes hours, so neither a failed part nor an interruption discards the other figures.
 	for _, p := range parts {
-		if !slices.Contains(o.parts, p.name) {
+		if !slices.Contains(o.parts, p.name) || ctx.Err() != nil {
 			continue
 		}
-		if err = p.measure(ctx, b); err != nil {
-			err = fmt.Errorf("measure %s: %w", p.name, err)
-			break
+		if failed := p.measure(ctx, b); failed != nil {
+			b.say("%s has failed: %v", p.name, failed)
+			err = errors.Join(err, fmt.Errorf("measure %s: %w", p.name, failed))
 		}
 	}
-	if errors.Is(err, context.Canceled) {
-		return err
-	}
-	printed := printTable(out, b.results)
+	show := printTable
 	if o.json {
-		printed = printJSON(out, b.results)
+		show = printJSON
 	}
-	return errors.Join(err, printed, missedLimits(b.results))
+	return errors.Join(err, ctx.Err(), show(out, b.results), missedLimits(b.results))
 }
 
 func (b *bench) say(format string, args ...any) { fmt.Fprintf(b.progress, format+"\n", args...) }
