@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	"github.com/aws/smithy-go"
 
 	"github.com/quorumd/quorumd/agent/backup/backupkey"
@@ -20,11 +19,11 @@ import (
 
 // TestFlawOfEachFormat has sizes around the chunks of age. A whole file must have no flaw, and one byte less must show.
 func TestFlawOfEachFormat(t *testing.T) {
-	key, err := age.GenerateX25519Identity()
-	other, failure := age.GenerateX25519Identity()
+	key, _, err := backupkey.Prepend("")
+	_, other, failure := backupkey.Prepend("")
 	keyFile := filepath.Join(t.TempDir(), "key")
-	must(t, errors.Join(err, failure, os.WriteFile(keyFile, []byte(key.String()), 0o600)))
-	for _, keys := range []*backupkey.Ring{nil, {Source: backupkey.File(keyFile)}, {Source: backupkey.File(keyFile), Others: []string{other.Recipient().String()}}} {
+	must(t, errors.Join(err, failure, os.WriteFile(keyFile, []byte(key), 0o600)))
+	for _, keys := range []*backupkey.Ring{nil, {Source: backupkey.File(keyFile)}, {Source: backupkey.File(keyFile), Others: []string{other}}} {
 		for _, compress := range []bool{false, true} {
 			s, err := Open(t.Context(), "file://"+t.TempDir(), Options{Keys: keys, Compress: compress})
 			must(t, err)

@@ -107,11 +107,12 @@ func whyNoKey(line string) string {
 	case strings.HasPrefix(line, "age-encryption.org/"), strings.HasPrefix(line, "-----BEGIN AGE"):
 		return "begins an encrypted file: if that is a key with a passphrase, first decrypt it with age -d"
 	}
-	return "is no private key: must be one that age-keygen creates without options"
+	return "is no private key: must begin with AGE-SECRET-KEY-1"
 }
 
 // Prepend returns a text with a new first key, and the public half of that key. The earlier text can be empty.
 func Prepend(earlier string) (text, public string, _ error) {
+	//lint:ignore SA1019 age cannot combine a post-quantum key with the operators' existing recipients.
 	key, err := age.GenerateX25519Identity()
 	if err != nil {
 		return "", "", fmt.Errorf("create a backup key: %w", err)

@@ -39,6 +39,7 @@ var ErrChanged = errors.New("the encrypted file was cut or changed")
 func Encrypt(r io.Reader, recipients []string) (io.Reader, error) {
 	var all []age.Recipient
 	for _, key := range recipients {
+		//lint:ignore SA1019 All keys of a cluster have this kind, see Prepend.
 		one, err := age.ParseX25519Recipient(key)
 		if err != nil {
 			return nil, config.CheckPublicKey(key)

@@ -18,7 +18,6 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/backup"
@@ -106,7 +105,9 @@ func newDamageLab(t *testing.T, cluster *logLab, logs, encrypts bool) *damageLab
 }
 
 func (l *damageLab) newKey() {
-	l.ok(os.WriteFile(l.keyFile, []byte(got(age.GenerateX25519Identity()).String()), 0o600))
+	key, _, err := backupkey.Prepend("")
+	l.ok(err)
+	l.ok(os.WriteFile(l.keyFile, []byte(key), 0o600))
 }
 
 // open returns a store that remembers nothing.
