@@ -11,7 +11,6 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 )
@@ -69,7 +68,8 @@ func fillAndCompact(ctx context.Context, f *processhosts.Fleet) (time.Duration, 
 		}
 		s, err := f.Status(ctx, f.Hosts()[0].ID)
 		if err == nil {
-			_, err = fmt.Sscanf(model.WithoutVariables(s.Cluster.Command), "etcdctl compaction %d", &revision)
+			_, advised, _ := strings.Cut(s.Cluster.Do+s.Cluster.Command, "etcdctl compaction ")
+			_, err = fmt.Sscanf(advised, "%d", &revision)
 		}
 		return err
 	})

@@ -2,7 +2,7 @@
 
 // Command bench measures speed and cost of quorumd, and checks them against limits.
 //
-//	make bench                              # everything, about two hours, as root
+//	make bench                              # everything, over three hours, as root
 //	make bench FLAGS='--parts leave,stall'  # some parts
 //	make -s bench FLAGS=--json > bench.json
 //
