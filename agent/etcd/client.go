@@ -49,6 +49,7 @@ type Config struct {
 type timing struct {
 	call    time.Duration // limit of a call to one endpoint, except a probe
 	probe   time.Duration // limit of each call of a probe
+	between time.Duration // from a sample to the read that is timed for the next one
 	stagger time.Duration // without a response after this time, a read also calls the next endpoint
 	idle    time.Duration // an unused connection is closed after this time
 	ttl     time.Duration // time to live of the lease of the queue entries
@@ -67,6 +68,7 @@ func defaultTiming() timing {
 	return timing{
 		call:    2 * time.Second,
 		probe:   time.Second,
+		between: 1500 * time.Millisecond,
 		stagger: 300 * time.Millisecond,
 		idle:    time.Minute,
 		// The queue entry must survive the election of a new leader, and a restart of the agent. So a FleetLock

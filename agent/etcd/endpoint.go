@@ -36,6 +36,9 @@ type endpoint struct {
 	used   time.Time // end of the last call, or the last time when SetEndpoints listed the URL
 	failed bool      // the last call or probe failed, but not because etcd refused the request
 	read   timedRead // see Client.takeRead
+	// slowAt is when the last slow read of a probe began. For both fields, see Client.takeReadBetween.
+	slowAt  time.Time
+	between model.Sign[time.Duration]
 
 	quota     cached[int64] // only for members whose status has no quota
 	v2Keys    cached[bool]  // only for etcd 3.5

@@ -41,10 +41,7 @@ func (c *Client) Probe(ctx context.Context, clientURL string) (model.Health, err
 		c.timeRead(e, began, err, false)
 	} else if !h.Learner {
 		began = time.Now()
-		rerr := e.do(ctx, c.timing.probe, func(ctx context.Context, e *endpoint) error {
-			_, err := e.cl.Get(ctx, c.keys().slots(), clientv3.WithCountOnly())
-			return err
-		})
+		rerr := c.probeRead(ctx, e)
 		h.Serves = rerr == nil
 		c.timeRead(e, began, rerr, h.Leader != 0)
 		if Classify(rerr) == Inconclusive {
@@ -63,6 +60,14 @@ func (c *Client) Probe(ctx context.Context, clientURL string) (model.Health, err
 		return model.Health{}, fmt.Errorf("probe: %w", err)
 	}
 	return h, nil
+}
+
+// probeRead makes a small linearizable read.
+func (c *Client) probeRead(ctx context.Context, e *endpoint) error {
+	return e.do(ctx, c.timing.probe, func(ctx context.Context, e *endpoint) error {
+		_, err := e.cl.Get(ctx, c.keys().slots(), clientv3.WithCountOnly())
+		return err
+	})
 }
 
 // recordProbe records whether an endpoint responds, and whether it is the leader. It does not

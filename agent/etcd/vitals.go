@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,8 +12,8 @@ import (
 	"github.com/quorumd/quorumd/agent/model/vitals"
 )
 
-// Sample returns what the metrics of this node's member show about its vital signs, and how long the last
-// read of [Client.Probe] has taken. That time is also set after an error.
+// Sample returns what the metrics of this node's member show about its vital signs, and how long a read takes if
+// [Client.Probe] has made one. That time is also set after an error.
 func (c *Client) Sample(ctx context.Context, ports Ports) (vitals.Sample, error) {
 	m, err := c.localMetrics(ctx, ports, func(m memberMetrics) error {
 		if !m.hasLeader.Known {
@@ -24,6 +25,7 @@ func (c *Client) Sample(ctx context.Context, ports Ports) (vitals.Sample, error)
 	if !hasLeader && m.hasLeader.Value != 1 {
 		read = model.Sign[time.Duration]{}
 	}
+	read = cmp.Or(c.takeReadBetween(ctx, ports.Client, read), read)
 	if err != nil {
 		return vitals.Sample{Read: read}, fmt.Errorf("read the vital signs of etcd: %w", err)
 	}
@@ -38,13 +40,62 @@ type timedRead struct {
 	hasLeader bool
 }
 
-// timeRead records a call of a probe that has succeeded or timed out. Any other failure says nothing about the speed.
-func (c *Client) timeRead(e *endpoint, began time.Time, err error, hasLeader bool) {
+// timeOf returns the time of a call that has succeeded or timed out. Any other failure says nothing about the speed.
+func (c *Client) timeOf(began time.Time, err error) model.Sign[time.Duration] {
 	if took := time.Since(began); err == nil || took >= c.timing.probe {
+		return model.Measured(took)
+	}
+	return model.Sign[time.Duration]{}
+}
+
+// timeRead records a call of a probe.
+func (c *Client) timeRead(e *endpoint, began time.Time, err error, hasLeader bool) {
+	if took := c.timeOf(began, err); took.Known {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		e.read = timedRead{model.Measured(took), hasLeader}
+		e.read = timedRead{took, hasLeader}
+		if took.Value >= model.SlowRequest {
+			e.slowAt = began
+		}
 	}
+}
+
+// doubtFor is how long the probes' times do not count after a slow one. To replace only the slow ones would give each
+// of them a second chance, and so hide an etcd that is slow for most requests.
+const doubtFor = 30 * time.Second
+
+// takeReadBetween returns the time of the read since the last sample, if there was one. It plans the next one if a
+// probe was recently slow. The agent makes all its requests at the same moment. On a busy processor, a probe therefore
+// waits for the agent's own work, above all for etcd's metrics, which a typical request of a client does not.
+func (c *Client) takeReadBetween(ctx context.Context, clientURL string, probe model.Sign[time.Duration]) (took model.Sign[time.Duration]) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.pool[normalize(clientURL)]
+	if e == nil {
+		return took
+	}
+	took, e.between = e.between, took
+	if !probe.Known || probe.Value >= c.timing.probe { // the agent's work does not explain a timeout
+		return model.Sign[time.Duration]{}
+	}
+	if time.Since(e.slowAt) < doubtFor {
+		time.AfterFunc(c.timing.between, func() { c.readBetween(context.WithoutCancel(ctx), e.url) })
+	}
+	return took
+}
+
+// readBetween times a read for the next sample.
+func (c *Client) readBetween(ctx context.Context, url string) {
+	e, err := c.acquire(url)
+	if err != nil {
+		return // the sample then has the probe's time
+	}
+	defer c.release(e)
+	began := time.Now()
+	took := c.timeOf(began, c.probeRead(ctx, e))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e.between = took
 }
 
 // takeRead returns the newest read of a member once, and whether that probe has shown a leader.
