@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/api/peer"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/world/processhosts"
@@ -36,6 +37,12 @@ func (b *bench) writesDuringVerify(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, f.Close()) }()
 	size := b.scaled(1e9)
 	if err := errors.Join(b.fillObjects(ctx, f, size), settle(ctx, f)); err != nil {
+		return err
+	}
+	// Each sample begins right after a routine comparison. One that is due during the compaction would make a full
+	// hash, after which the agents do not read the stored ones of that compaction.
+	filled := time.Now()
+	if _, _, err := awaitComparison(ctx, f, "a routine comparison", func(_ *peer.Comparison, began time.Time) bool { return began.After(filled) }); err != nil {
 		return err
 	}
 	w := fleetcheck.StartWriter(fleetcheck.WriterConfig{Endpoints: f.Endpoints, Client: f.Client, Pause: writePause, Timeout: time.Minute})
@@ -80,20 +87,29 @@ func routineAfterCompaction(ctx context.Context, f *processhosts.Fleet) (began t
 	if _, err := client.Compact(ctx, last.Header.Revision); err != nil {
 		return began, 0, err
 	}
+	return awaitComparison(ctx, f, "a comparison of the stored hashes", func(c *peer.Comparison, _ time.Time) bool {
+		return c.Stored && c.Compacted == last.Header.Revision
+	})
+}
+
+// awaitComparison returns the period of the first wanted comparison that an agent reports as its own.
+func awaitComparison(ctx context.Context, f *processhosts.Fleet, what string, wanted func(c *peer.Comparison, began time.Time) bool) (began time.Time, lasted time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*routineEvery)
 	defer cancel()
-	err = fleetcheck.Until(ctx, time.Second, "a comparison of the stored hashes", func(ctx context.Context) error {
+	err = fleetcheck.Until(ctx, time.Second, what, func(ctx context.Context) error {
+		var others []peer.Comparison
 		for _, h := range f.Hosts() {
 			s, err := f.Status(ctx, h.ID)
-			if err != nil || s.Verify == nil {
+			if err != nil || s.Verify == nil || s.Verify.Own == nil {
 				continue
 			}
-			if c := s.Verify.Own; c != nil && c.Stored && c.Compacted == last.Header.Revision {
-				began, lasted = s.Decision.Time.Add(-seconds(c.AgeSeconds)), seconds(c.Seconds)
+			c := s.Verify.Own
+			if began, lasted = s.Decision.Time.Add(-seconds(c.AgeSeconds)), seconds(c.Seconds); wanted(c, began) {
 				return nil
 			}
+			others = append(others, *c)
 		}
-		return errors.New("no agent reports one")
+		return fmt.Errorf("the agents report only %+v", others)
 	})
 	return began, lasted, err
 }
