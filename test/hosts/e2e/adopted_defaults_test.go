@@ -43,7 +43,7 @@ func TestWrongDataIsRepairedUnasked(t *testing.T) {
 	a, c := all[0], all[2]
 	awaitWitnesses(all)
 	c.awaitSteady()
-	c.run("etcdctl put precious " + right + "; quorumd lock acquire --reason work; systemctl stop quorumd; systemctl stop etcd")
+	c.run("etcdctl put precious " + right + "; " + acquireLock + "; systemctl stop quorumd; systemctl stop etcd")
 	c.run("LC_ALL=C sed -i s/" + right + "/" + wrong + "/g /srv/etcd/data/member/snap/db; systemctl start etcd quorumd")
 	a.await("quorumd verify || code=$?; test $code = 5")
 	c.await("quorumd lock release")

@@ -91,7 +91,7 @@ func (s staticStep) freezeEtcd(m *plainMachine) {
 }
 
 func (s staticStep) hangsUnderLock() {
-	s.c.run("quorumd lock acquire --reason work")
+	s.c.run(acquireLock)
 	s.freezeEtcd(s.c)
 	s.awaitOnAll(model.CmdRestartUnit, "while an operator holds its lock")
 	s.follow(s.a.Host, model.CmdRestartUnit, "while an operator holds its lock")
@@ -225,7 +225,7 @@ func (s staticStep) wrongData() {
 	const right, wrong = "what-the-client-wrote", "what-a-bad-disk-reads"
 	awaitWitnesses(s.members()) // the earlier steps have given the members new databases
 	s.c.awaitSteady()
-	s.c.run("etcdctl put precious " + right + "; quorumd lock acquire --reason work; systemctl stop quorumd; systemctl stop etcd")
+	s.c.run("etcdctl put precious " + right + "; " + acquireLock + "; systemctl stop quorumd; systemctl stop etcd")
 	s.c.run("LC_ALL=C sed -i s/" + right + "/" + wrong + "/g /srv/etcd/data/member/snap/db; systemctl start etcd quorumd")
 	s.a.await("quorumd verify || code=$?; test $code = 5")
 	differs := "the data of " + s.c.Name() + " differs"

@@ -43,7 +43,7 @@ func TestRemoveOnStatic(t *testing.T) {
 	o.awaitOK(a.Host, b.Host, off.Host)
 
 	t.Log("a machine is removed while it is off with the lock")
-	off.run("systemctl enable quorumd; quorumd lock acquire --reason work --wait 1m")
+	off.run("systemctl enable quorumd; " + acquireLock)
 	off.PowerOff()
 	unlist(off, a, b)
 	o.expect(o.follow(b.Host, model.CmdRemove, off.Name()+" is not on the list"), "the cluster has 2 voters")

@@ -220,7 +220,11 @@ func (m *plainMachine) retry(script string) error {
 	})
 }
 
-// awaitSteady waits until no voter's unplanned absence delays the lock any more.
+// acquireLock waits, as the manual's commands do. A single request can fail although quorumd status shows no
+// obstacle, because that command asks the other agents itself, and this node's agent only with its next poll.
+const acquireLock = "quorumd lock acquire --reason work --wait 1m"
+
+// awaitSteady waits until no agent reports a wait after a voter's unplanned absence.
 func (m *plainMachine) awaitSteady() {
 	m.t.Helper()
 	ctx, cancel := context.WithTimeout(m.t.Context(), waits.Stable+forOneChange)
