@@ -60,6 +60,7 @@ func TestVoters(t *testing.T) {
 				return err
 			}))
 			checkVoters(ctx, t, "after the promotion", a, 3)
+			joins.WaitHealthy() // it refuses clients until it has applied its promotion, which this check awaits
 			checkVoters(ctx, t, "after its own promotion", joins, 3)
 
 			joins.Stop()
