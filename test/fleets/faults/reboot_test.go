@@ -22,9 +22,9 @@ func rebootSuites() []suite {
 		{name: "reboots", core: true, scenarios: []scenario{
 			{name: "the leader terminated while another node reboots", within: 2 * time.Minute, run: leaderDuringReboot, records: []string{"reboot update done", "leave termination done"}},
 			{name: "a node requires a reboot while the leader's node leaves", within: 2 * time.Minute, run: rebootDuringLeave},
-			// This includes the wait after the other voter's unplanned absence.
+			// The first of these kills another voter's etcd twice, so both include a wait after an unplanned absence.
 			{name: "etcd killed on a node that holds the lock", within: 4 * time.Minute, run: quorumLostDuringReboot},
-			{name: "a pre-reboot script fails", within: 2 * time.Minute, run: failingScript, warns: []model.Reason{model.ScriptFailed}},
+			{name: "a pre-reboot script fails", within: 4 * time.Minute, run: failingScript, warns: []model.Reason{model.ScriptFailed}},
 			{name: "a rebooting machine stays off until it is switched on", within: 5 * time.Minute, run: holderOff(holderBack)},
 			{name: "a rebooting machine stays off until it is terminated", within: 3 * time.Minute, run: holderOff(holderTerminated)},
 		}},
