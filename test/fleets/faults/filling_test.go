@@ -34,7 +34,8 @@ type filler struct {
 	key    func(n int) string
 	// written counts the acknowledged writes, and bytes their keys and values.
 	written, bytes int
-	// compacts makes the filler compact the history regularly, as Kubernetes does.
+	// compacts makes the filler compact the history regularly, as Kubernetes does. It leaves out the newest revision,
+	// because a database that is full without any history gets another advice.
 	compacts bool
 }
 
@@ -55,11 +56,11 @@ func (w *world) newFiller(key func(int) string) (f *filler, done func()) {
 func (f *filler) write() error {
 	time.Sleep(fillerEvery)
 	key := f.key(f.written)
-	_, err := f.client.Put(f.ctx, key, strings.Repeat("x", fillerValue))
+	put, err := f.client.Put(f.ctx, key, strings.Repeat("x", fillerValue))
 	if err == nil {
 		f.written, f.bytes = f.written+1, f.bytes+len(key)+fillerValue
 		if f.compacts && f.written%writesPerCompaction == 0 {
-			f.compactAll(f.client)
+			get(f.client.Compact(f.ctx, put.Header.Revision-1, clientv3.WithCompactPhysical()))
 		}
 	}
 	return err
