@@ -67,6 +67,13 @@ func TestReplacementIsNoRemoval(t *testing.T) {
 		}
 	}
 	check("before the node has joined")
+	// The command reads etcd. The other agents copy the event from there to the store after their next poll.
+	l.until(soon, "the repair in the backup store", func(context.Context) error {
+		file := strings.TrimPrefix(l.fleet.BackupURL(), "file://") + "/events/etcd.jsonl"
+		data, err := os.ReadFile(file)
+		isRepair := func(e events.Event) bool { return e.Kind == events.Repair }
+		return errors.Join(err, unless(slices.ContainsFunc(events.ParseFile(file, data).Events, isRepair), "it has only:\n%s", data))
+	})
 	l.loseAllAndRestore(a)
 	check("after a restore")
 }
