@@ -16,7 +16,9 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/quorumd/quorumd/agent/api/control"
+	stored "github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/status/events"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // TestBadNight loses a machine together with the store, then the power of all machines, and then their disks.
@@ -68,9 +70,10 @@ func TestReplacementIsNoRemoval(t *testing.T) {
 	}
 	check("before the node has joined")
 	// The command reads etcd. The other agents copy the event from there to the store after their next poll.
-	l.until(soon, "the repair in the backup store", func(context.Context) error {
-		file := strings.TrimPrefix(l.fleet.BackupURL(), "file://") + "/events/etcd.jsonl"
-		data, err := os.ReadFile(file)
+	store, err := stored.Open(t.Context(), l.fleet.BackupURL(), stored.Options{})
+	l.must(err)
+	l.until(soon, "the repair in the backup store", func(ctx context.Context) error {
+		file, data, err := store.ReadEvents(ctx, processhosts.Group)
 		isRepair := func(e events.Event) bool { return e.Kind == events.Repair }
 		return errors.Join(err, unless(slices.ContainsFunc(events.ParseFile(file, data).Events, isRepair), "it has only:\n%s", data))
 	})
