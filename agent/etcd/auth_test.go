@@ -70,8 +70,12 @@ func TestPasswordFiles(t *testing.T) {
 	t.Parallel()
 	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
 	m, ctx := cl.Member("i-a"), testContext(t)
-	root := enableAuth(t, m, "secret", map[string]string{"root": "root", "bom": "root"}, "")
-	must(t, errOf(root.UserChangePassword(ctx, "bom", "\ufeffsecret")))
+	// No user changes after enableAuth, which makes etcd commit. Between such a change and its next
+	// commit, etcd 3.5 can read another user as it was before it got its role.
+	setup := admin(t, m)
+	must(t, errOf(setup.UserAdd(ctx, "bom", "\ufeffsecret")))
+	must(t, errOf(setup.UserGrantRole(ctx, "bom", "root")))
+	enableAuth(t, m, "secret", map[string]string{"root": "root"}, "")
 	for _, tt := range []struct{ user, file, refusal string }{
 		{"root", "\ufeffsecret\r", ""},
 		{"root", "secret\n# changed in May", ""},
