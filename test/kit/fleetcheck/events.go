@@ -183,10 +183,10 @@ func (o *Observer) CheckHooks(n int, mayTimeOut func(instance string) bool) erro
 			if mayTimeOut != nil && mayTimeOut(e.Instance) {
 				continue
 			}
-			if isTimeout(e) {
+			switch {
+			case isTimeout(e): // the result is then the hook's default, and nobody's decision
 				errs = append(errs, result.During(opened, e.At, fmt.Errorf("lifecycle hook %s of %s has timed out: %s", e.Hook, e.Instance, e.By)))
-			}
-			if e.Result == fakeaws.Abandon {
+			case e.Result == fakeaws.Abandon:
 				errs = append(errs, fmt.Errorf("lifecycle hook %s of %s was abandoned", e.Hook, e.Instance))
 			}
 		}
