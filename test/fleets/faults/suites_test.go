@@ -51,8 +51,10 @@ func suites() []suite {
 		{name: "short timeouts", cfg: shortTimes, scenarios: []scenario{
 			{name: "the leader replaced with a heartbeat timeout of 6 s", run: replaceLeader},
 			{name: "a leaving node waits for the lock for three heartbeat timeouts", within: 2 * time.Minute, run: longWait(3 * shortHook)},
-			{name: "a leaving node waits for the lock, and its heartbeats fail", run: deadlineWithoutLock},
 			{name: "a Spot instance interrupted", run: spotNotice, records: []string{"leave spot-interruption done", "join new-node done"}},
+		}},
+		{name: "a hook that nothing extends", cfg: wholeMargin, scenarios: []scenario{
+			{name: "a leaving node waits for the lock, and its heartbeats fail", run: deadlineWithoutLock},
 		}},
 		{name: "slow and lossy links (50 ms, 5 %)", cfg: slowLinks, scenarios: []scenario{
 			{name: "the leader replaced", within: 2 * time.Minute, run: replaceLeader},
@@ -114,9 +116,16 @@ func compressAndZeroSoon(c *processhosts.Config) {
 
 const zeroWait = 5 * time.Second
 
-const shortHook = 6 * time.Second
+const shortHook, shortMargin = 6 * time.Second, 3 * time.Second
 
 func shortTimes(c *processhosts.Config) {
 	c.Hook = shortHook
-	c.AgentEnv = append(c.AgentEnv, "QUORUMD_LIFECYCLE_DEADLINE_MARGIN=3s")
+	c.AgentEnv = append(c.AgentEnv, "QUORUMD_LIFECYCLE_DEADLINE_MARGIN="+shortMargin.String())
+}
+
+// wholeMargin is like shortTimes, but a node has all of shortMargin to leave. An agent takes at most a
+// quarter of the hook's timeout as its margin.
+func wholeMargin(c *processhosts.Config) {
+	shortTimes(c)
+	c.Hook = 4 * shortMargin
 }
