@@ -184,7 +184,7 @@ func (o *Observer) CheckHooks(n int, mayTimeOut func(instance string) bool) erro
 				continue
 			}
 			switch {
-			case isTimeout(e): // the result is then the hook's default, and nobody's decision
+			case isTimeout(e): // a hook that times out gets its default result, which can be ABANDON
 				errs = append(errs, result.During(opened, e.At, fmt.Errorf("lifecycle hook %s of %s has timed out: %s", e.Hook, e.Instance, e.By)))
 			case e.Result == fakeaws.Abandon:
 				errs = append(errs, fmt.Errorf("lifecycle hook %s of %s was abandoned", e.Hook, e.Instance))
