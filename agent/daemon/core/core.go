@@ -125,6 +125,9 @@ func (c *Core) Pass(v model.View) Work {
 		if d.TooOld[model.SourceLogin] && v.Login.Known() { // this node has the lock, so the others wait
 			w.Now |= model.SetOf(model.SourceLogin)
 		}
+		if d.TooOld[model.SourceChange] && v.Change.Known() { // an operator or the other nodes wait for this check
+			w.Now |= model.SetOf(model.SourceChange)
+		}
 	}
 	return w
 }
