@@ -61,7 +61,7 @@ func PendingChanges(ctx context.Context, cfg config.Config) (pending []string, e
 		return nil, nil
 	}
 	err = visitNode(ctx, cfg, func(v visit) error {
-		change, err := v.node.newChanges(v.parts).Observe(ctx, model.Health{})
+		change, err := v.node.newChanges(v.parts).Observe(ctx, model.Health{}, time.Time{})
 		pending = change.Pending
 		return err
 	})

@@ -189,3 +189,22 @@ type ChangeTracking struct {
 	Corrections int
 	Corrected   time.Time
 }
+
+// StopWanted returns the last time at which someone has asked to stop etcd, or has prepared that. A script can change
+// the unit milliseconds before, so only a later observation of [Change] can allow the stop. Each stop first acquires
+// a slot, except a reboot under an operator's slot, which first saves its request.
+func (v *View) StopWanted() time.Time {
+	at := LastOf(v.LockRequested(), v.Outcomes[WriteRecord{}.Key()].Succeeded)
+	at = LastOf(at, v.Outcomes[AcquireLock{}.Key()].Ended) // an attempt with an error can have taken effect
+	return LastOf(at, v.Outcomes[ScriptsKey(ScriptsBefore)].Ended)
+}
+
+// LockRequested returns when the newest open request for the lock has arrived, or zero if there is none.
+func (v *View) LockRequested() (at time.Time) {
+	for _, r := range v.Requests {
+		if r.Kind == LockAcquire || r.Kind == PreReboot {
+			at = LastOf(at, r.Arrived)
+		}
+	}
+	return at
+}

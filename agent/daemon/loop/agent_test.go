@@ -332,7 +332,7 @@ type usualUnit struct{ Control }
 
 func (usualUnit) PortTaken(context.Context) bool                  { return true }
 func (usualUnit) JoinObstacles(context.Context) ([]string, error) { return nil, nil }
-func (usualUnit) Observe(context.Context, model.Health) (model.Change, error) {
+func (usualUnit) Observe(context.Context, model.Health, time.Time) (model.Change, error) {
 	return model.Change{}, nil
 }
 

@@ -15,7 +15,7 @@ func (a *Agent) readChange(ctx context.Context) (model.Change, error) {
 	v := a.facts.snapshot()
 	own := v.Health[v.Record.Member]
 	own.Value.Serves = serves(own) && v.Now.Sub(own.At) < model.ProvenAfter
-	return a.deps.Control.Observe(ctx, own.Value)
+	return a.deps.Control.Observe(ctx, own.Value, v.StopWanted())
 }
 
 // applyChange restarts etcd for a change.

@@ -227,8 +227,9 @@ type Control interface {
 	PortTaken(ctx context.Context) bool
 
 	// Observe compares etcd's next start with the earlier ones. It gets the last probe of this node's member, and
-	// keeps the program and the settings of an etcd that serves, for FallBack.
-	Observe(ctx context.Context, own model.Health) (model.Change, error)
+	// keeps the program and the settings of an etcd that serves, for FallBack. It uses no result of
+	// etcd.version_command from before since.
+	Observe(ctx context.Context, own model.Health, since time.Time) (model.Change, error)
 	// Apply restarts etcd with the difference, and FallBack without it.
 	Apply(ctx context.Context, how model.ApplyChange) error
 	FallBack(ctx context.Context, how model.FallBack) error

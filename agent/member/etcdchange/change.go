@@ -49,14 +49,17 @@ func (c *Changes) Keep(ctx context.Context) error {
 	c.saves = true
 	err := c.endFallback(ctx)
 	c.mu.Unlock()
-	_, _ = c.Observe(ctx, model.Health{}) // the loop observes again, and reports an error
+	_, _ = c.Observe(ctx, model.Health{}, time.Time{}) // the loop observes again, and reports an error
 	return err
 }
 
 // Observe implements [loop.Control].
-func (c *Changes) Observe(ctx context.Context, own model.Health) (model.Change, error) {
+func (c *Changes) Observe(ctx context.Context, own model.Health, since time.Time) (model.Change, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if len(c.Unit.Config.VersionCommand) > 0 && c.version.began.Before(since) { // the unit does not show a new program
+		c.version = knownVersion{}
+	}
 	state, next, err := c.read(ctx)
 	if errors.Is(err, units.ErrNoUnit) {
 		return model.Change{}, nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/host/record"
@@ -29,7 +30,7 @@ func (h unitHost) watch() *Changes {
 
 func (h unitHost) wantPending(c *Changes, want ...string) model.Change {
 	h.t.Helper()
-	got, err := c.Observe(h.t.Context(), model.Health{})
+	got, err := c.Observe(h.t.Context(), model.Health{}, time.Time{})
 	if err != nil || !slices.Equal(got.Pending, want) {
 		h.t.Fatalf("got %+v and the error %v, want the pending changes %q", got, err, want)
 	}
@@ -209,4 +210,24 @@ func TestAgentKeepsItsPort(t *testing.T) {
 	if got := h.wantPending(c); got.Unusable != "" {
 		t.Errorf("got the obstacle %q for a port that the agent has left to etcd, want none", got.Unusable)
 	}
+}
+
+// TestVersionCommandRunsAgain replaces the program behind a script, which changes nothing in the unit.
+func TestVersionCommandRunsAgain(t *testing.T) {
+	h := newUnitHost(t, fakesystemd.Unit{ExecStart: []string{"/bin/sleep", "1000"}})
+	h.Config.VersionCommand, h.Version = []string{"/opt/bin/etcd", "--version"}, fixedVersion("3.5.35")
+	h.start()
+	c := h.watch()
+	wantVersion := func(since time.Time, want string) {
+		t.Helper()
+		if got, err := c.Observe(t.Context(), model.Health{}, since); err != nil || got.Version.String() != want {
+			t.Errorf("got the version %s and the error %v, want %s", got.Version, err, want)
+		}
+	}
+	h.Version = fixedVersion("3.7.3")
+	wantVersion(time.Time{}, "3.5.35")
+	requested := time.Now()
+	wantVersion(requested, "3.7.3")
+	h.Version = fixedVersion("3.6.16")
+	wantVersion(requested, "3.7.3") // a slow command must not run for each observation
 }

@@ -140,10 +140,10 @@ const (
 
 // knownVersion is the version that was last read for a start.
 type knownVersion struct {
-	of      record.Launch
-	at      time.Time
-	version string
-	err     error
+	of        record.Launch
+	began, at time.Time
+	version   string
+	err       error
 }
 
 func (c *Changes) versionOf(ctx context.Context, l record.Launch) (string, error) {
@@ -152,6 +152,7 @@ func (c *Changes) versionOf(ctx context.Context, l record.Launch) (string, error
 		maxAge = unitVersionAgain
 	}
 	if v := &c.version; time.Since(v.at) > maxAge || !reflect.DeepEqual(v.of, l) {
+		v.began = time.Now()
 		v.version, v.err = c.Unit.Version.Version(ctx)
 		v.of, v.at = l, time.Now()
 	}

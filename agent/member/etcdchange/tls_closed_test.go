@@ -3,6 +3,7 @@ package etcdchange
 import (
 	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/host/record"
@@ -25,7 +26,7 @@ func newClosedByDefault(t *testing.T) *goingBack {
 	m.must(err)
 	m.must(u.Conn.Reload(t.Context()))
 	for _, serves := range []bool{false, true} {
-		if _, err := m.Observe(t.Context(), model.Health{Serves: serves}); err != nil || u.Store.IsClosed() != serves {
+		if _, err := m.Observe(t.Context(), model.Health{Serves: serves}, time.Time{}); err != nil || u.Store.IsClosed() != serves {
 			t.Fatalf("serves = %t: got closed = %t and the error %v", serves, u.Store.IsClosed(), err)
 		}
 	}
@@ -62,7 +63,7 @@ func TestOldUnitOfRunningMember(t *testing.T) {
 	m.must(m.Unit.Conn.Reload(t.Context()))
 	for ports, isOpen := range map[served]bool{{onlyTLS, "https"}: false, {both, "http"}: true} {
 		m.ports.served = ports
-		if c, err := m.Observe(t.Context(), model.Health{}); err != nil || c.TLS.Open != isOpen || c.TLS.PlainStart == "" {
+		if c, err := m.Observe(t.Context(), model.Health{}, time.Time{}); err != nil || c.TLS.Open != isOpen || c.TLS.PlainStart == "" {
 			t.Errorf("with the ports %v: got %+v and the error %v", ports, c.TLS, err)
 		}
 	}

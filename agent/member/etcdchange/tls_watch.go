@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/member/etcdunit"
@@ -17,7 +18,7 @@ import (
 
 // Restarter is what [TLSWatch] needs of [Changes].
 type Restarter interface {
-	Observe(ctx context.Context, own model.Health) (model.Change, error)
+	Observe(ctx context.Context, own model.Health, since time.Time) (model.Change, error)
 	Apply(ctx context.Context, how model.ApplyChange) error
 	FallBack(ctx context.Context, how model.FallBack) error
 }
@@ -47,8 +48,8 @@ type TLSWatch struct {
 }
 
 // Observe implements [loop.Control].
-func (w *TLSWatch) Observe(ctx context.Context, own model.Health) (model.Change, error) {
-	c, err := w.Changes.Observe(ctx, own)
+func (w *TLSWatch) Observe(ctx context.Context, own model.Health, since time.Time) (model.Change, error) {
+	c, err := w.Changes.Observe(ctx, own, since)
 	switch {
 	case err != nil:
 	case w.Unit.Config.TLS == "":

@@ -20,7 +20,7 @@ import (
 // restarts changes the unit of an etcd that keeps running.
 type restarts struct{ change func() error }
 
-func (restarts) Observe(context.Context, model.Health) (model.Change, error) {
+func (restarts) Observe(context.Context, model.Health, time.Time) (model.Change, error) {
 	return model.Change{Runs: true}, nil
 }
 func (r restarts) Apply(context.Context, model.ApplyChange) error { return r.change() }
@@ -63,7 +63,7 @@ func (m *goingBack) writePeerURL(dropIn, scheme string) {
 }
 
 func (m *goingBack) wantObstacle(want string) {
-	c, err := m.Observe(m.t.Context(), model.Health{})
+	c, err := m.Observe(m.t.Context(), model.Health{}, time.Time{})
 	if got := c.TLS.Obstacle; err != nil || !c.TLS.HasRound() || !strings.Contains(got, want) || want == "" && got != "" {
 		m.t.Errorf("got %+v and the error %v, want a round with the obstacle %q", c.TLS, err, want)
 	}

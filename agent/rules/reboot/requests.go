@@ -7,6 +7,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/rules/know"
 	"github.com/quorumd/quorumd/agent/rules/lock"
+	"github.com/quorumd/quorumd/agent/rules/restart"
 )
 
 // Request saves or cancels an operator's request to reboot.
@@ -99,6 +100,9 @@ func RequestLock(p *know.Pass, r model.Request, a *model.PendingClaim) model.Ver
 	operatorHasLock := held && h.Phase == model.InProgress && a.Reason == model.LockForOperator
 	if !blocked && !operatorHasLock { // an operator keeps the lock, even if another voter fails
 		ver, blocked = lock.Blocker(p, p.Config.FreshWithin)
+	}
+	if !blocked && !operatorHasLock && held && h.Phase == model.InProgress { // a client repeats its request
+		ver, blocked = restart.Blocker(p, p.Config.FreshWithin)
 	}
 	switch {
 	case blocked:

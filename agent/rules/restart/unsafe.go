@@ -22,29 +22,12 @@ func Blocker(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 		return readingUnit(p), true
 	}
 	ver, blocked := Obstacle(p)
-	if isLastCheck && f.At.Before(stopWanted(p)) || blocked && f.At.Before(operatorAsked(p)) {
+	// The unit can have been changed or corrected just before.
+	if isLastCheck && f.At.Before(p.View.StopWanted()) || blocked && f.At.Before(p.View.LockRequested()) {
 		p.ReadAgain(model.SourceChange)
 		return readingUnit(p), true
 	}
 	return ver, blocked
-}
-
-// stopWanted returns a time after the decision to stop etcd. A script can change the unit and then ask for a stop
-// within milliseconds, so only a later observation shows that change. Each stop first acquires a slot, except a
-// reboot under an operator's slot, which first saves its request.
-func stopWanted(p *know.Pass) time.Time {
-	return model.LastOf(p.View.Outcomes[model.AcquireLock{}.Key()].Succeeded, p.View.Outcomes[model.WriteRecord{}.Key()].Succeeded)
-}
-
-// operatorAsked returns when an operator's open request for the lock has arrived, or zero. The operator has
-// possibly corrected the unit just before.
-func operatorAsked(p *know.Pass) (at time.Time) {
-	for _, r := range p.View.Requests {
-		if r.Kind == model.LockAcquire {
-			at = model.LastOf(at, r.Arrived)
-		}
-	}
-	return at
 }
 
 // KeptOut returns why this node must not restart etcd or reboot: a certificate would keep its member out. It is no part of

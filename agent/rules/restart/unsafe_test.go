@@ -19,6 +19,9 @@ func TestLastCheckReadsUnitAgain(t *testing.T) {
 		h.Reason, h.Client, h.Since = reason, client, since
 		v.Outcomes[model.AcquireLock{}.Key()] = model.Outcome{Started: since, Ended: since, Succeeded: since}
 	}
+	scriptsEnded := func(v *model.View, at time.Time) {
+		v.Outcomes[model.ScriptsKey(model.ScriptsBefore)] = model.Outcome{Ended: at, Succeeded: at, Result: model.ScriptsRan{Revision: 7}}
+	}
 	for name, c := range map[string]struct {
 		prepare func(*model.View)
 		want    model.Action
@@ -30,6 +33,22 @@ func TestLastCheckReadsUnitAgain(t *testing.T) {
 		"a FleetLock client": {func(v *model.View) {
 			slot(v, model.LockForFleetLock, model.Reserved, "zincati", v.Now)
 			v.Requests = []model.Request{{ID: "1", Kind: model.PreReboot, Client: "zincati"}}
+		}, model.MarkInProgress{}},
+		"lock acquire --wait, with a slot from before the request": {func(v *model.View) {
+			slot(v, model.LockForOperator, model.Reserved, "", v.Now.Add(-time.Second))
+			v.Requests = []model.Request{{ID: "1", Kind: model.LockAcquire, Waits: true, Arrived: v.Now}}
+		}, model.MarkInProgress{}},
+		"a client that repeats its request": {func(v *model.View) {
+			slot(v, model.LockForFleetLock, model.InProgress, "zincati", v.Now.Add(-time.Minute))
+			v.Requests = []model.Request{{ID: "1", Kind: model.PreReboot, Client: "zincati", Arrived: v.Now}}
+		}, model.AnswerRequest{}},
+		"a slot from an attempt that has timed out": {func(v *model.View) {
+			slot(v, model.LockForReboot, model.Reserved, "", v.Now)
+			v.Outcomes[model.AcquireLock{}.Key()] = model.Outcome{Started: v.Now, Ended: v.Now, Failures: 1}
+		}, model.MarkInProgress{}},
+		"scripts that have just ended": {func(v *model.View) {
+			slot(v, model.LockForReboot, model.Reserved, "", v.Now.Add(-time.Minute))
+			scriptsEnded(v, v.Now)
 		}, model.MarkInProgress{}},
 		"the agent's reboot": {func(v *model.View) {
 			slot(v, model.LockForReboot, model.InProgress, "", v.Now)
@@ -43,8 +62,8 @@ func TestLastCheckReadsUnitAgain(t *testing.T) {
 	} {
 		decide := func(next model.Change, age time.Duration) model.Decision {
 			v := rulestest.UpdatedNode()
+			scriptsEnded(&v, v.Now.Add(-time.Second))
 			c.prepare(&v)
-			v.Outcomes[model.ScriptsKey(model.ScriptsBefore)] = model.Outcome{Ended: v.Now, Succeeded: v.Now, Result: model.ScriptsRan{Revision: 7}}
 			_, first := rules.Next(rulestest.WithoutComparisons(), model.State{}, v)
 			if note, saves := first.Action.(model.WriteRecord); saves { // the causes of the reboot
 				v.Record = note.Record
@@ -53,7 +72,10 @@ func TestLastCheckReadsUnitAgain(t *testing.T) {
 			_, d := rules.Next(rulestest.WithoutComparisons(), model.State{}, v)
 			return d
 		}
-		goesDown := func(d model.Decision) bool { return d.Action != nil && d.Action.Kind() == c.want.Kind() }
+		goesDown := func(d model.Decision) bool {
+			answer, answers := d.Action.(model.AnswerRequest)
+			return d.Action != nil && d.Action.Kind() == c.want.Kind() && (!answers || answer.OK)
+		}
 		if d := decide(model.Change{}, time.Millisecond); d.Action != nil || !d.TooOld[model.SourceChange] {
 			t.Errorf("%s: got the action %T, want the agent to read the unit again", name, d.Action)
 		}
