@@ -93,7 +93,7 @@ func (n *node) refuseEndedCAs(issued *issuer.Issuer) error {
 	return checkCAs(n.cfg.StateDir, rollback.Look(n.cfg.StateDir))
 }
 
-// CheckRollback is the part of quorumd guard that refuses an ended CA, and an etcd that is older than its data.
+// CheckRollback is the part of quorumd guard that refuses an ended CA, and an etcd whose version does not fit its data.
 func CheckRollback(ctx context.Context, store record.Store, dirs datadir.Dirs) error {
 	files := rollback.Look(store.Dir)
 	if err := checkCAs(store.Dir, files); err != nil {
@@ -104,7 +104,7 @@ func CheckRollback(ctx context.Context, store record.Store, dirs datadir.Dirs) e
 		return nil
 	}
 	if err := etcdchange.CheckVersion(versionOfUnit(ctx, files.Unit), starts, dirs); err != nil {
-		return fmt.Errorf("%w: %s", err, etcdchange.InstallNewer)
+		return fmt.Errorf("%w: %s", err, etcdchange.InstallAgain)
 	}
 	return nil
 }

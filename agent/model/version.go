@@ -56,9 +56,9 @@ func (v Version) SameLine(o Version) bool { return v.Major == o.Major && v.Minor
 //
 // These rules were tested with 3.5.35, 3.6.16 and 3.7.5. An older etcd refuses to start
 // ("incompatible with current running cluster") before it writes anything. An etcd that is two
-// minor versions ahead starts, appears in the member list, and panics when it applies old log
-// entries ("cannot parse invalid wire-format data"). etcd itself does not prevent that, so quorumd
-// does.
+// minor versions ahead starts, and appears in the member list. At old log entries, 3.7.3 then panics
+// ("cannot parse invalid wire-format data"), and 3.7.5 drops them. etcd does not support such a
+// member, but does not refuse it either, so quorumd does.
 func CheckVersion(v, cluster Version) Reason {
 	switch {
 	case v.Major != cluster.Major && v.Before(cluster), v.Major == cluster.Major && v.Minor < cluster.Minor:

@@ -19,7 +19,7 @@ import (
 // This file finds out which versions of etcd can start with a member's data.
 
 // HasOldEntries reports whether etcd would replay an entry of the v2 API at its next start. etcd 3.5 writes
-// such entries even if no client uses that API, and 3.7 panics at them. It also works while etcd runs.
+// such entries even if no client uses that API, and 3.7.3 panics at them. It also works while etcd runs.
 func HasOldEntries(dirs datadir.Dirs) (bool, error) {
 	tail, err := readReplayed(dirs)
 	return tail.lastOld > tail.replayAfter(), err
