@@ -16,7 +16,7 @@ func TestCheckVersion(t *testing.T) {
 	m := etcdproc.Start(t, []string{"a"}, etcdproc.Options{}).Member("a")
 	m.WaitClusterVersion()
 	m.Stop()
-	dirs := datadir.Dirs{Data: m.DataDir}
+	dirs := datadir.Dirs{Data: m.Dir}
 	data, err := rebuild.DataVersion(dirs)
 	if err != nil {
 		t.Fatal(err)
