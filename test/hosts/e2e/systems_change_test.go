@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"os"
@@ -10,8 +11,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/world/distros"
 )
 
@@ -46,9 +49,24 @@ func TestSystemsChange(t *testing.T) {
 			continue
 		}
 		t.Log("stage:", stage.name)
+		if stage.name != "programs" { // the other stages restart members under the lock
+			o.awaitReturns()
+		}
 		stage.run()
 		o.awaitHealthy()
 		o.check(writer)
+	}
+}
+
+// awaitReturns waits for the end of the five minutes after a power cut, in which the agents restart no member.
+func (o *ownMachines) awaitReturns() {
+	ctx, cancel := context.WithTimeout(o.t.Context(), 5*time.Minute+forOneChange)
+	defer cancel()
+	for _, m := range o.all {
+		o.must(fleetcheck.Until(ctx, 5*time.Second, "the end of the wait after an absence", func(ctx context.Context) error {
+			_, err := m.try(ctx, `status=$(quorumd status) || true; echo "$status"; echo "$status" | grep -q '^etcd OK'; ! echo "$status" | grep -q 'was away without the lock'`)
+			return err
+		}))
 	}
 }
 
