@@ -68,7 +68,8 @@ func (c Change) CannotHold(h Health) bool {
 // ProvenAfter is how long etcd must serve until its program and settings count as working.
 const ProvenAfter = 10 * time.Second
 
-// FirstWithoutV2 is the first version of etcd that panics at the entries of 3.5 in its log.
+// FirstWithoutV2 is the first version of etcd that cannot apply the entries of 3.5 in its log. 3.7.3 panics at them,
+// and 3.7.5 drops them.
 var FirstWithoutV2 = Version{Major: 3, Minor: 7}
 
 // RestartRequest is the request of quorumd restart for the member of one instance.

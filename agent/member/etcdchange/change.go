@@ -57,9 +57,7 @@ func (c *Changes) Keep(ctx context.Context) error {
 func (c *Changes) Observe(ctx context.Context, own model.Health, since time.Time) (model.Change, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.Unit.Config.VersionCommand) > 0 && c.version.began.Before(since) { // the unit does not show a new program
-		c.version = knownVersion{}
-	}
+	c.forgetVersionBefore(since)
 	state, next, err := c.read(ctx)
 	if errors.Is(err, units.ErrNoUnit) {
 		return model.Change{}, nil

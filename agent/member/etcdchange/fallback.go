@@ -58,10 +58,18 @@ func (c *Changes) fallbackFor(next record.Launch) (l record.Launch, whyNot strin
 	if stage := etcdunit.StageOf(l.Variables); stage != 0 && stage != model.TLSOnly && c.Unit.Store.IsClosed() {
 		return l, "that etcd would accept plain text"
 	}
-	if sameStart(&l, next) {
+	if sameStart(&l, next) || c.hidesNewVersion(l, next) {
 		return l, "it cannot undo this kind of change"
 	}
 	return l, ""
+}
+
+// hidesNewVersion reports whether a script or a file can select the version of next even with the unit of old.
+func (c *Changes) hidesNewVersion(old, next record.Launch) bool {
+	if old.Program != "" || next.Etcd == "" || next.Etcd == old.Etcd || !reflect.DeepEqual(old.Commands, next.Commands) {
+		return false
+	}
+	return len(c.Unit.Config.VersionCommand) > 0 || maps.Equal(old.Variables, next.Variables)
 }
 
 // programOf returns the path of a file that has the program of a start, or "".

@@ -146,6 +146,13 @@ type knownVersion struct {
 	err       error
 }
 
+// forgetVersionBefore drops an earlier result of etcd.version_command, because the unit does not show a new program.
+func (c *Changes) forgetVersionBefore(t time.Time) {
+	if len(c.Unit.Config.VersionCommand) > 0 && c.version.began.Before(t) {
+		c.version = knownVersion{}
+	}
+}
+
 func (c *Changes) versionOf(ctx context.Context, l record.Launch) (string, error) {
 	maxAge := versionAgain
 	if len(c.Unit.Config.VersionCommand) == 0 && c.version.err == nil {

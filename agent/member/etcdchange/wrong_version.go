@@ -3,6 +3,7 @@ package etcdchange
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
@@ -18,7 +19,7 @@ import (
 // The data decides, so etcd's own downgrade stays possible. If anything is unknown, etcd must decide.
 func CheckVersion(next string, starts record.Starts, dirs datadir.Dirs) error {
 	version, known := model.ParseVersion(next)
-	if !known || !cannotFollow(version, starts.Served) && !cannotFollow(version, starts.Running) {
+	if !known || !changesLine(version, starts.Served) && !changesLine(version, starts.Running) {
 		return nil // a usual start must not wait for a read of etcd's log
 	}
 	needed, err := rebuild.DataVersion(dirs)
@@ -30,22 +31,24 @@ func CheckVersion(next string, starts record.Starts, dirs datadir.Dirs) error {
 		return fmt.Errorf("the unit has etcd %s, but the data needs %s", version, needed.Line())
 	case model.EtcdTooNew:
 		// A new member passes through the cluster's earlier versions while it catches up.
-		if hasLine(starts.Served, needed) || hasLine(starts.Running, needed) {
+		if fits(starts.Served, needed) || fits(starts.Running, needed) {
 			return fmt.Errorf("the unit has etcd %s, which skips a minor version after the data's %s", version, needed.Line())
 		}
 	}
 	return nil
 }
 
-// cannotFollow reports whether a version has an earlier minor version than a start, or skips one after it.
-func cannotFollow(version model.Version, start *record.Launch) bool {
+// changesLine reports whether a start is known to have had another minor version. Even the next one can be too new,
+// because the data follows only when all members have it.
+func changesLine(version model.Version, start *record.Launch) bool {
 	other, known := versionOfStart(start)
-	return known && model.CheckVersion(version, other) != ""
+	return known && !other.SameLine(version)
 }
 
-func hasLine(start *record.Launch, version model.Version) bool {
-	other, known := versionOfStart(start)
-	return known && other.SameLine(version)
+// fits reports whether a start is known to have had a version that etcd supports with the data.
+func fits(start *record.Launch, data model.Version) bool {
+	version, known := versionOfStart(start)
+	return known && model.CheckVersion(version, data) == ""
 }
 
 func versionOfStart(start *record.Launch) (model.Version, bool) {
@@ -80,6 +83,7 @@ func (c *Changes) replaceWrongVersion(ctx context.Context) (isWrong bool, err er
 	if c.starts.Served == nil && c.starts.Running == nil {
 		return false, nil
 	}
+	c.forgetVersionBefore(time.Now())
 	state, next, err := c.read(ctx)
 	if err != nil {
 		return false, err
@@ -110,5 +114,5 @@ func (c *Changes) fallbackWith(ctx context.Context, next record.Launch) (record.
 	}
 	old, whyNot := c.fallbackFor(next)
 	version, _ := model.ParseVersion(next.Etcd)
-	return old, whyNot == "" && cannotFollow(version, &old) && c.checkData(ctx, old, next) == nil
+	return old, whyNot == "" && changesLine(version, &old) && c.checkData(ctx, old, next) == nil
 }
