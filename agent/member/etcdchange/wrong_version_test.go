@@ -40,7 +40,7 @@ func TestCheckVersion(t *testing.T) {
 		"an upgrade":                     {0, 1, ""},
 		"a skipped version":              {0, 2, "skips a minor version after the data's " + data.Line()},
 		"a member ahead of the cluster":  {1, 2, "skips a minor version after the data's " + data.Line()},
-		"a restart of a new member":      {2, 2, ""},
+		"a new member or an old backup":  {2, 2, ""},
 		"a rollback":                     {0, -1, "the data needs " + data.Line()},
 		"etcd's own downgrade":           {1, 0, ""},
 		"an upgrade after an unseen one": {-1, 1, ""},
