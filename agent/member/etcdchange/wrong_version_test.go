@@ -66,6 +66,7 @@ func TestSkippedVersionAfterPowerCut(t *testing.T) {
 		"the member is ahead of the cluster":            {ran: 1, served: true, change: tag, back: true},
 		"no start has served":                           {change: tag},
 		"the unit does not show the new version":        {served: true},
+		"a script has it":                               {served: true, script: true},
 		"a script has it and a setting is new":          {served: true, script: true, change: "Environment=ETCD_LOG_LEVEL=warn"},
 	} {
 		t.Run(name, func(t *testing.T) {
