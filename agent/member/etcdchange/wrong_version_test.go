@@ -53,8 +53,9 @@ func TestCheckVersion(t *testing.T) {
 	}
 }
 
-// TestSkippedVersionAfterPowerCut starts a stopped unit whose etcd is two minor versions ahead of the data.
-func TestSkippedVersionAfterPowerCut(t *testing.T) {
+// TestSkippedVersion starts a stopped unit whose etcd is two minor versions ahead of the data, as after a power cut.
+// The names are short, because they are part of a socket's path.
+func TestSkippedVersion(t *testing.T) {
 	dirs, _, version := realData(t)
 	tag := "Environment=ETCD_IMAGE_TAG=v" + version(2)
 	for name, c := range map[string]struct {
@@ -62,12 +63,12 @@ func TestSkippedVersionAfterPowerCut(t *testing.T) {
 		served, script, back bool
 		change               string
 	}{
-		"the member has served with the data's version": {served: true, change: tag, back: true},
-		"the member is ahead of the cluster":            {ran: 1, served: true, change: tag, back: true},
-		"no start has served":                           {change: tag},
-		"the unit does not show the new version":        {served: true},
-		"a script has it":                               {served: true, script: true},
-		"a script has it and a setting is new":          {served: true, script: true, change: "Environment=ETCD_LOG_LEVEL=warn"},
+		"new tag":              {served: true, change: tag, back: true},
+		"ahead of the cluster": {ran: 1, served: true, change: tag, back: true},
+		"never served":         {change: tag},
+		"same unit":            {served: true},
+		"script":               {served: true, script: true},
+		"script and setting":   {served: true, script: true, change: "Environment=ETCD_LOG_LEVEL=warn"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newUnitHost(t, fakesystemd.Unit{ExecStart: []string{"/bin/sleep", "1000"}})
