@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
@@ -146,9 +147,27 @@ func (m *Mission) reboot(ctx context.Context) error {
 			return Flaw{fmt.Errorf("%s reports a reboot, but has its old boot id", now.Instance)}
 		}
 	}
+	starts, err := m.run(ctx, "systemctl show --timestamp=unix --value -p ExecMainStartTimestamp quorumd", m.nodes...)
+	if err != nil {
+		return err
+	}
+	back := map[model.InstanceID]time.Time{}
+	for i, node := range m.nodes {
+		var seconds int64
+		if _, err := fmt.Sscanf(starts[i], "@%d", &seconds); err != nil {
+			return fmt.Errorf("systemd on %s has printed %q as the agent's start: %w", node, starts[i], err)
+		}
+		back[model.InstanceID(node)] = time.Unix(seconds, 0).UTC()
+	}
+	return checkTurns(reboots, back)
+}
+
+// checkTurns fails if a reboot began before the agent of the previous node was back. The events themselves can overlap,
+// because one begins when its node asks for the slot, and ends when its node sees that the slot is free.
+func checkTurns(reboots []events.Event, back map[model.InstanceID]time.Time) error {
 	for i, next := range reboots[1:] {
-		if next.Time.Before(reboots[i].Ended) {
-			return Flaw{fmt.Errorf("the reboot of %s began at %s, but that of %s ended only at %s", next.Node, next.Time, reboots[i].Node, reboots[i].Ended)}
+		if previous := reboots[i].Node; next.Time.Before(back[previous]) {
+			return Flaw{fmt.Errorf("the reboot of %s began at %s, but the agent of %s was back only at %s", next.Node, next.Time, previous, back[previous])}
 		}
 	}
 	return nil
