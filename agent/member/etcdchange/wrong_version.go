@@ -3,7 +3,6 @@ package etcdchange
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
@@ -83,7 +82,7 @@ func (c *Changes) replaceWrongVersion(ctx context.Context) (isWrong bool, err er
 	if c.starts.Served == nil && c.starts.Running == nil {
 		return false, nil
 	}
-	c.forgetVersionBefore(time.Now())
+	c.version = knownVersion{}
 	state, next, err := c.read(ctx)
 	if err != nil {
 		return false, err

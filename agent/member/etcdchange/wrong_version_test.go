@@ -53,6 +53,26 @@ func TestCheckVersion(t *testing.T) {
 	}
 }
 
+// TestCheckVersionAfterRestore shows that a restore or a recovery cannot skip a version either.
+func TestCheckVersionAfterRestore(t *testing.T) {
+	old, data, version := realData(t)
+	for name, job := range map[string]rebuild.Job{
+		"a snapshot":      {Dirs: datadir.Dirs{Data: t.TempDir()}, Snapshot: datadir.DatabaseIn(old.Data), NoChecksum: true},
+		"the node's data": {Dirs: old},
+	} {
+		job.Name, job.PeerURL, job.Token, job.Why = "a", "http://127.0.0.1:2380", "restored", "restore"
+		if err := rebuild.Run(t.Context(), job, func(string) {}); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		for served, refuses := range []bool{true, true, false} {
+			err := CheckVersion(version(2), record.Starts{Served: &record.Launch{Etcd: version(served)}}, job.Dirs)
+			if (err != nil) != refuses {
+				t.Errorf("%s of %s, after a start of %s: got the error %v, want a refusal = %t", name, data.Line(), version(served), err, refuses)
+			}
+		}
+	}
+}
+
 // TestSkippedVersion starts a stopped unit whose etcd is two minor versions ahead of the data, as after a power cut.
 // The names are short, because they are part of a socket's path.
 func TestSkippedVersion(t *testing.T) {
@@ -87,9 +107,6 @@ func TestSkippedVersion(t *testing.T) {
 				t.Fatal(err)
 			}
 			h.Config.DataDir, h.Version = dirs.Data, fixedVersion(version(2))
-			if !c.script { // otherwise the agent keeps running, and must ask the script again
-				changes = h.watch()
-			}
 			err = CheckedUnit{h.Unit, changes}.Start(t.Context(), model.StartEtcd{})
 			runs := h.UnitPID(h.Config.Unit) != 0
 			const cause = "skips a minor version"
