@@ -217,10 +217,17 @@ func (a *adviser) explainNoReport(v know.MemberReport) (*problem.Problem, model.
 	return problem.VoterSilent, a.WaitFor(condition, wait, know.RebootWithin, a.machineStep(v))
 }
 
-// machineStep returns the advice for a voter whose machine does not respond.
+// machineStep returns the advice for a voter whose machine does not respond. A group replaces only its own instances,
+// and no command ends one that EC2 has forgotten, or that runs in another region or account.
 func (a *adviser) machineStep(v know.MemberReport) model.NextStep {
-	if v.Instance == "" {
+	i, found := a.View.Instances.Value[v.Instance]
+	_, listed := a.View.Group.Value.Find(v.Instance)
+	outside := found && !listed && i.Group == "" && i.State != model.InstanceUnknown
+	switch {
+	case v.Instance == "", outside && i.State == model.InstanceNotFound:
 		return a.about(v, problem.FindMachine)
+	case outside:
+		return a.about(v, problem.CheckMachine, say.Command(model.TerminateCommand(v.Instance)))
 	}
 	return a.about(v, problem.CheckMachine, say.Command(model.ReplaceCommand(v.Instance)))
 }
