@@ -56,17 +56,21 @@ func TestCheckVersion(t *testing.T) {
 // TestCheckVersionAfterRestore shows that a restore or a recovery cannot skip a version either.
 func TestCheckVersionAfterRestore(t *testing.T) {
 	old, data, version := realData(t)
-	for name, job := range map[string]rebuild.Job{
-		"a snapshot":      {Dirs: datadir.Dirs{Data: t.TempDir()}, Snapshot: datadir.DatabaseIn(old.Data), NoChecksum: true},
-		"the node's data": {Dirs: old},
+	for _, c := range []struct {
+		name string
+		job  rebuild.Job
+	}{
+		{"a snapshot", rebuild.Job{Dirs: datadir.Dirs{Data: t.TempDir()}, Snapshot: datadir.DatabaseIn(old.Data), NoChecksum: true}},
+		{"the node's data", rebuild.Job{Dirs: old}}, // last, because it replaces the first case's snapshot
 	} {
+		name, job := c.name, c.job
 		job.Name, job.PeerURL, job.Token, job.Why = "a", "http://127.0.0.1:2380", "restored", "restore"
 		if err := rebuild.Run(t.Context(), job, func(string) {}); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		for served, refuses := range []bool{true, true, false} {
 			err := CheckVersion(version(2), record.Starts{Served: &record.Launch{Etcd: version(served)}}, job.Dirs)
-			if (err != nil) != refuses {
+			if (err != nil) != refuses || refuses && !strings.Contains(err.Error(), "skips a minor version") {
 				t.Errorf("%s of %s, after a start of %s: got the error %v, want a refusal = %t", name, data.Line(), version(served), err, refuses)
 			}
 		}
