@@ -2,6 +2,7 @@ package model
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -67,6 +68,14 @@ func CheckVersion(v, cluster Version) Reason {
 		return EtcdTooNew
 	}
 	return ""
+}
+
+// SkipsVersion reports whether a node that has started the earlier versions would skip a minor version if it started v
+// with the data. One of them must fit the data, because a new member passes through the cluster's old versions
+// while it catches up.
+func SkipsVersion(v, data Version, earlier []Version) bool {
+	fits := func(old Version) bool { return CheckVersion(old, data) == "" }
+	return CheckVersion(v, data) == EtcdTooNew && slices.ContainsFunc(earlier, fits)
 }
 
 // FailedVersion describes a version of etcd that failed on this node when it joined the cluster.

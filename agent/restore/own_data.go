@@ -47,9 +47,11 @@ func (r *Restore) NewerOwnData(context.Context) string {
 
 // read returns what the node's disk knows. It ignores what it cannot read, because damage is a reason to restore.
 func (t Target) read() restorerules.Node {
-	rec, _ := record.Store{Dir: t.Config.StateDir}.Load()
+	state := record.Store{Dir: t.Config.StateDir}
+	rec, _ := state.Load()
 	disk, _ := datadir.Inspect(t.Dirs)
 	n := restorerules.Node{Etcd: t.Etcd, Clusters: []model.ClusterID{rec.Cluster, disk.Cluster}, Members: []model.MemberID{rec.Member, disk.Member}}
+	n.Started = state.LoadStarts().Versions()
 	for _, v := range rec.Voters {
 		n.Members = append(n.Members, v.Member)
 	}

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/backup/source"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/host/record"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/world/etcdproc"
@@ -69,6 +71,36 @@ func TestUnfinishedRestoreKnowsOldData(t *testing.T) {
 			if hasCompared := len(v.Notes) == 0; (err == nil) != knows || hasCompared != knows {
 				t.Errorf("after %+v, cluster %s: got %+v and the error %v; want that the node knows its old data: %t", r.saved, cluster, v, err, knows)
 			}
+		}
+	}
+}
+
+// TestJudgeRefusesSkippedVersion checks that the refusal comes before the restore changes anything.
+func TestJudgeRefusesSkippedVersion(t *testing.T) {
+	t.Parallel()
+	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
+	m.WaitClusterVersion()
+	m.Stop()
+	data, err := rebuild.DataVersion(datadir.Dirs{Data: m.Dir})
+	must(t, err)
+	ahead := func(minors int) string { return fmt.Sprintf("%d.%d.9", data.Major, data.Minor+minors) }
+	snapshot := &source.Snapshot{Path: datadir.DatabaseIn(m.Dir), Contents: rebuild.Contents{Version: data.String()}}
+	step := fmt.Sprintf("install etcd %d.%d first", data.Major, data.Minor+1)
+	for _, c := range []struct {
+		served, installed string
+		refuses           bool
+	}{
+		{ahead(0), ahead(2), true},
+		{ahead(1), ahead(2), true},
+		{ahead(0), ahead(1), false},
+		{ahead(2), ahead(2), false},
+		{"", ahead(2), false},
+	} {
+		on := Target{Dirs: datadir.Dirs{Data: t.TempDir()}, Etcd: c.installed}
+		on.Config.StateDir = t.TempDir()
+		must(t, record.Store{Dir: on.Config.StateDir}.SaveStarts(record.Starts{Served: &record.Launch{Etcd: c.served}}))
+		if _, err := Judge(t.Context(), snapshot, on, Options{}); (err != nil) != c.refuses || c.refuses && !strings.Contains(err.Error(), step) {
+			t.Errorf("data of %s, %+v: got the error %v", data, c, err)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/host/durable"
 	"github.com/quorumd/quorumd/agent/host/smallfile"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 const (
@@ -64,6 +65,19 @@ func (s Store) LoadStarts() Starts {
 		return Starts{}
 	}
 	return starts
+}
+
+// Versions returns the versions of etcd in Served and Running, as far as they are known.
+func (s Starts) Versions() (known []model.Version) {
+	for _, start := range []*Launch{s.Served, s.Running} {
+		if start == nil {
+			continue
+		}
+		if v, ok := model.ParseVersion(start.Etcd); ok {
+			known = append(known, v)
+		}
+	}
+	return known
 }
 
 // SaveStarts saves starts, unless the file already has that content.

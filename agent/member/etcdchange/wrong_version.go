@@ -3,6 +3,7 @@ package etcdchange
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
@@ -18,43 +19,21 @@ import (
 // The data decides, so etcd's own downgrade stays possible. If anything is unknown, etcd must decide.
 func CheckVersion(next string, starts record.Starts, dirs datadir.Dirs) error {
 	version, known := model.ParseVersion(next)
-	if !known || !changesLine(version, starts.Served) && !changesLine(version, starts.Running) {
+	// Even the next minor version can be too new, because the data follows only when all members have it.
+	earlier := starts.Versions()
+	if !known || !slices.ContainsFunc(earlier, func(old model.Version) bool { return !old.SameLine(version) }) {
 		return nil // a usual start must not wait for a read of etcd's log
 	}
 	needed, err := rebuild.DataVersion(dirs)
-	if err != nil {
+	switch {
+	case err != nil:
 		return nil
-	}
-	switch model.CheckVersion(version, needed) {
-	case model.EtcdTooOld:
+	case model.CheckVersion(version, needed) == model.EtcdTooOld:
 		return fmt.Errorf("the unit has etcd %s, but the data needs %s", version, needed.Line())
-	case model.EtcdTooNew:
-		// A new member passes through the cluster's earlier versions while it catches up.
-		if fits(starts.Served, needed) || fits(starts.Running, needed) {
-			return fmt.Errorf("the unit has etcd %s, which skips a minor version after the data's %s", version, needed.Line())
-		}
+	case model.SkipsVersion(version, needed, earlier):
+		return fmt.Errorf("the unit has etcd %s, which skips a minor version after the data's %s", version, needed.Line())
 	}
 	return nil
-}
-
-// changesLine reports whether a start is known to have had another minor version. Even the next one can be too new,
-// because the data follows only when all members have it.
-func changesLine(version model.Version, start *record.Launch) bool {
-	other, known := versionOfStart(start)
-	return known && !other.SameLine(version)
-}
-
-// fits reports whether a start is known to have had a version that etcd supports with the data.
-func fits(start *record.Launch, data model.Version) bool {
-	version, known := versionOfStart(start)
-	return known && model.CheckVersion(version, data) == ""
-}
-
-func versionOfStart(start *record.Launch) (model.Version, bool) {
-	if start == nil {
-		return model.Version{}, false
-	}
-	return model.ParseVersion(start.Etcd)
 }
 
 // InstallAgain is the step after an error of [CheckVersion].
@@ -113,5 +92,6 @@ func (c *Changes) fallbackWith(ctx context.Context, next record.Launch) (record.
 	}
 	old, whyNot := c.fallbackFor(next)
 	version, _ := model.ParseVersion(next.Etcd)
-	return old, whyNot == "" && changesLine(version, &old) && c.checkData(ctx, old, next) == nil
+	served, known := model.ParseVersion(old.Etcd)
+	return old, whyNot == "" && known && !served.SameLine(version) && c.checkData(ctx, old, next) == nil
 }

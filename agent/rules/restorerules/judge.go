@@ -37,6 +37,8 @@ type Node struct {
 	// Etcd is the version that will start with the data, and Supported the newest one whose data quorumd can
 	// write. Each is empty if it is unknown.
 	Etcd, Supported string
+	// Started has the versions of the node's last starts of etcd.
+	Started []model.Version
 	// Own is the data that the restore replaces.
 	Own Own
 	// Highest is the highest revision on the node's disk, including the archives.
@@ -105,6 +107,11 @@ func Judge(d Data, n Node, f Flags) Verdict {
 	}
 	if isNewer(d.Etcd, n.Supported) {
 		v.refuse("the snapshot is from etcd %s, but this quorumd only supports etcd up to %s: install a newer quorumd", d.Etcd, n.Supported)
+	}
+	installed, known := model.ParseVersion(n.Etcd)
+	if data, dataKnown := model.ParseVersion(d.Etcd); known && dataKnown && model.SkipsVersion(installed, data, n.Started) {
+		v.refuse("the snapshot is from etcd %s, and this node's etcd %s would skip a minor version: install etcd %s first, and upgrade after the restore",
+			data.Line(), installed, model.Version{Major: data.Major, Minor: data.Minor + 1}.Line())
 	}
 	switch why := whyForeign(d, n); {
 	case why == "":
