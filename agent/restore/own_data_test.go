@@ -75,7 +75,8 @@ func TestUnfinishedRestoreKnowsOldData(t *testing.T) {
 	}
 }
 
-// TestJudgeRefusesSkippedVersion checks that the refusal comes before the restore changes anything.
+// TestJudgeRefusesSkippedVersion checks that the refusal comes before the restore changes anything,
+// and that its step leads to a restore that is accepted.
 func TestJudgeRefusesSkippedVersion(t *testing.T) {
 	t.Parallel()
 	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
@@ -87,20 +88,30 @@ func TestJudgeRefusesSkippedVersion(t *testing.T) {
 	snapshot := &source.Snapshot{Path: datadir.DatabaseIn(m.Dir), Contents: rebuild.Contents{Version: data.String()}}
 	step := fmt.Sprintf("install etcd %d.%d first", data.Major, data.Minor+1)
 	for _, c := range []struct {
-		served, installed string
-		refuses           bool
+		served, running, installed string
+		refuses                    bool
 	}{
-		{ahead(0), ahead(2), true},
-		{ahead(1), ahead(2), true},
-		{ahead(0), ahead(1), false},
-		{ahead(2), ahead(2), false},
-		{"", ahead(2), false},
+		{ahead(0), "", ahead(2), true},
+		{ahead(1), "", ahead(2), true},
+		{ahead(0), ahead(2), ahead(2), true}, // the new version has started, but never served
+		{"", ahead(0), ahead(2), true},
+		{ahead(0), "", ahead(1), false},
+		{ahead(2), "", ahead(2), false},
+		{"", "", ahead(2), false},
 	} {
 		on := Target{Dirs: datadir.Dirs{Data: t.TempDir()}, Etcd: c.installed}
 		on.Config.StateDir = t.TempDir()
-		must(t, record.Store{Dir: on.Config.StateDir}.SaveStarts(record.Starts{Served: &record.Launch{Etcd: c.served}}))
+		starts := record.Starts{Served: &record.Launch{Etcd: c.served}, Running: &record.Launch{Etcd: c.running}}
+		must(t, record.Store{Dir: on.Config.StateDir}.SaveStarts(starts))
 		if _, err := Judge(t.Context(), snapshot, on, Options{}); (err != nil) != c.refuses || c.refuses && !strings.Contains(err.Error(), step) {
 			t.Errorf("data of %s, %+v: got the error %v", data, c, err)
+		}
+		if !c.refuses {
+			continue
+		}
+		on.Etcd = ahead(1)
+		if _, err := Judge(t.Context(), snapshot, on, Options{}); err != nil {
+			t.Errorf("data of %s, %+v: after the step %q, got the error %v", data, c, step, err)
 		}
 	}
 }
